@@ -13,14 +13,10 @@ static json_t *fetch(struct release_search *s, const char *group, const struct p
 {
     struct api_answer answer;
 
-    if (s->status != DKV_OK || s->is_forbidden || s->found.text[0] != '\0')
+    if (s->status != DKV_OK || s->found.text[0] != '\0')
         return NULL;
     answer = api_request_with_retries(group, resource->text, NULL);
-    s->is_forbidden = answer.status == 403;
-    if (s->is_forbidden)
-        pod_log("this Job may not read %s, so it judges by the Secrets alone; upgrade the chart",
-                resource->text);
-    else if (answer.json == NULL && answer.status != 404)
+    if (answer.json == NULL && answer.status != 404)
         s->status = dkv_error_set(s->err, DKV_EUNAVAIL, "cannot tell whether %s exists: %s",
                                   resource->text, answer.error);
     return answer.json;

@@ -7,7 +7,6 @@
 struct release_search {
     const char *name;
     struct dkv_error *err;
-    bool is_forbidden; /* The chart of 0.5 lets its Job read only Secrets. */
     int status;
     struct path found; /* an object as kubectl names it, such as "pods/dkv-0", or empty */
 };

@@ -194,10 +194,9 @@ spec:
             - {name: DKVCTL_TOKEN_FILE, value: "/etc/dkv/token/root"}
             - {name: DKVCTL_RECOVER_COMMAND, value: "kubectl -n $(POD_NAMESPACE) exec -it {node} -- dkv-pod recover"}
           # This probe passes while a node starts, and without a leader, because a restart helps neither.
-          # Only the exit code 5 counts, because the image of 0.5 lacks the command.
           livenessProbe:
             exec:
-              command: [sh, -c, 'dkv-pod probe; test $? != 5']
+              command: [dkv-pod, probe]
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 15

@@ -69,11 +69,10 @@ def test_a_first_apply_gets_a_ca_beside_prepared_objects():
     assert {"secrets/dkv-tls", "secrets/dkv-archive"} <= set(objects)
 
 
-def test_the_permissions_of_the_0_5_chart_are_enough():
-    begin({"serviceaccounts/dkv-secrets": 403, "statefulsets/dkv": 403})
-    assert "upgrade the chart" in job("--tls", "--token", "dkv")
-    del objects["secrets/dkv-tls"], objects["secrets/dkv-ca"]
-    assert "secrets/dkv-token" in job("--tls", "--token", "dkv", code=1)
+def test_a_job_that_may_not_look_makes_no_ca():
+    begin({"statefulsets/dkv": 403})
+    assert "cannot tell whether statefulsets/dkv exists" in job("--tls", "--token", "dkv", code=1)
+    assert "secrets/dkv-ca" not in objects
 
 
 def test_a_release_gets_only_its_first_archive_key():

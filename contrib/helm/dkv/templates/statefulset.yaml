@@ -80,13 +80,12 @@ spec:
           startupProbe: null
           {{- end }}
           # This probe passes while a node starts, and without a leader, because a restart helps neither.
-          # Only the exit code 5 counts, because the image of 0.5 lacks the command.
           livenessProbe:
             {{- if $takesOver }}
             httpGet: null
             {{- end }}
             exec:
-              command: [sh, -c, 'dkv-pod probe; test $? != 5']
+              command: [dkv-pod, probe]
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 15
