@@ -13,7 +13,7 @@ int upload_records(struct client *client, FILE *spool, uint64_t count);
 
 enum upload_search {
     UPLOAD_FIND_REFUSED,  /* The cluster would refuse to write the key. */
-    UPLOAD_FIND_EXISTING, /* It exists, or may, in a cluster before 0.3. */
+    UPLOAD_FIND_EXISTING, /* It exists, or may, in a cluster without transactions. */
     UPLOAD_FIND_LEASED    /* It exists, and has a lease. */
 };
 

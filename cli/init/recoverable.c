@@ -137,8 +137,7 @@ static struct obstacle find_obstacle(const struct directory *d, const struct bun
         return (struct obstacle){"its certificate has expired or was revoked. Run", "bundle renew",
                                  ""};
     if (used == NULL)
-        return (struct obstacle){
-            .text = "a leader before 0.6 does not tell which keys it has. Upgrade it"};
+        return (struct obstacle){.text = "the leader has not told which keys it has"};
     if (!has_keys(&own, json_object_get(used, "keys")))
         return (struct obstacle){"it lacks a key that the nodes have. Run", "bundle sync", ""};
     if ((has_settings || own.credentials[0] != '\0') && field_exists(used, "credentials") &&

@@ -150,7 +150,7 @@ static bool await_flag(struct remote *remote, struct call *call, const char *fla
     return false;
 }
 
-/* The log takes revocations only with a quorum, and only when no member runs a release before 0.5. */
+/* The log takes revocations only with a quorum. */
 static bool reaches_absent_nodes(struct remote *remote)
 {
     struct call call = {0};

@@ -37,13 +37,10 @@ static int find_backups(struct ctl *ctl, const json_t *nodes, json_t *purge)
     return exit;
 }
 
-/* A node before 0.8 does not say whether the bucket keeps versions. */
 static void add_listing(json_t *purge, const json_t *listing)
 {
-    json_t *keeps = json_object_get(listing, "keeps_versions");
-
     json_object_set(purge, "archive", json_object_get(listing, "objects"));
-    json_object_set(purge, "archive_keeps_versions", keeps != NULL ? keeps : json_null());
+    json_object_set(purge, "archive_keeps_versions", json_object_get(listing, "keeps_versions"));
 }
 
 static int find_objects(struct ctl *ctl, json_t *purge)

@@ -2,8 +2,7 @@
  *
  * After a ping, the peer sends pongs for as long as any bytes reach it.  When they stop, the link
  * dials a standby connection.  It gives up the old one, and the frames in it, only if the standby
- * gets pongs and the old one still gets none.  A paused peer or a full queue delays both alike.
- * Release 0.5 sends no pongs, so connections to it are left to TCP's timeouts. */
+ * gets pongs and the old one still gets none.  A paused peer or a full queue delays both alike. */
 #include "net/link_private.h"
 
 #include <event2/buffer.h>

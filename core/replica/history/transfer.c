@@ -144,11 +144,11 @@ bool undo__ask_more(struct replica *r)
     return true;
 }
 
-static void go_back(struct undo_transfer *t, size_t first_lost, size_t asked_max)
+static void go_back(struct undo_transfer *t, size_t asked_max)
 {
-    dkv_assert(first_lost < t->asked_count && asked_max > 0);
-    t->next = t->asked[first_lost].position;
-    t->asked_count = first_lost;
+    dkv_assert(t->asked_count > 0 && asked_max > 0);
+    t->next = t->asked[0].position;
+    t->asked_count = 0;
     t->asked_max = asked_max;
 }
 
@@ -161,7 +161,7 @@ bool undo__is_peer_silent(struct replica *r)
         return false;
     /* An answer behind others may have found the peer's queue full. */
     if (t->asked[t->asked_count - 1].follows_others) {
-        go_back(t, 0, 1);
+        go_back(t, 1);
         return false;
     }
     t->timeouts++;
@@ -234,7 +234,7 @@ static enum transfer_outcome ask_again_later(struct replica *r)
 
     if (t->asked[0].position.offset == 0 || ++t->refusals > REFUSALS_MAX)
         return TRANSFER_LATER;
-    go_back(t, 0, 1);
+    go_back(t, 1);
     f->due_us = r->now_us + r->config.heartbeat_us;
     return TRANSFER_GOES_ON;
 }
@@ -255,11 +255,6 @@ enum transfer_outcome undo__take_answer(struct replica *r, raft_id from, const s
         return take_chunk(r, &d);
     if (ahead == 0)
         return answer == UNDO_LATER ? ask_again_later(r) : TRANSFER_LACKS;
-    /* Release 0.7 reads four chunks at a time, and refuses further requests at once.  One is left
-     * for other members. */
-    if (answer == UNDO_LATER)
-        go_back(t, ahead, min_u64(ahead, UNDO_EXPORTS_MAX - 1));
-    else
-        go_back(t, 0, t->asked_count / 2);
+    go_back(t, t->asked_count / 2);
     return TRANSFER_GOES_ON;
 }

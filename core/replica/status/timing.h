@@ -36,7 +36,7 @@ struct timed_member {
     uint64_t heard_us; /* 0: it has sent no timing */
     struct member_timing timing;
     bool hears_majority;
-    uint8_t voters_heard;     /* itself among them; 0 before release 0.7 */
+    uint8_t voters_heard;     /* itself among them */
     uint64_t yielded_cost_us; /* at which it has given up leadership; 0: not lately */
     struct sample_window round_trips;
     uint64_t reverse_trip_us; /* its own figure for that round trip */

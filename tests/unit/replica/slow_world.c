@@ -37,8 +37,7 @@ static bool send_late(void *ctx, raft_id peer, enum frame_type type, const struc
     if (!net_ops.is_reachable(ctx, peer) || n->is_dying)
         return false;
     check_frame(n, to, type, payload);
-    if (s.world.all->cut[n->number][to] ||
-        ((a->is_old || b->is_old) && (type == FRAME_TIMING || type == FRAME_CHOSEN)))
+    if (s.world.all->cut[n->number][to])
         return true;
     *at_us =
         max_u64(*at_us, s.world.all->now_us + 500 * max_u64(a->round_trip_ms, b->round_trip_ms));

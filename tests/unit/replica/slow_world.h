@@ -8,7 +8,6 @@ struct slow_node {
     uint64_t round_trip_ms; /* A line takes the longer one of its two ends. */
     uint64_t sync_ms, batch_ms;
     uint64_t runs_ms, period_ms; /* of its CPU quota; 0: it has none */
-    bool is_old;                 /* It sends no timing, like release 0.5. */
     bool holds_snapshot_jobs;
 };
 

@@ -35,7 +35,7 @@ static struct {
     struct queued_frame queue[QUEUE_MAX];
     size_t first, end;
     size_t queued_max; /* The line takes no more frames. */
-    size_t burst_max;  /* The holder refuses more requests in one step, as release 0.7 would. */
+    size_t burst_max;  /* The holder refuses more requests in one step. */
     size_t burst;
     size_t requests, failures;
     uint64_t rtt_us;
@@ -200,22 +200,6 @@ static void test_chunks_share_round_trips(void **state)
     assert_in_range(line.requests, CHUNKS * 3 / 4, CHUNKS * 5 / 4);
 }
 
-static void test_a_holder_of_release_0_7_keeps_a_read_for_others(void **state)
-{
-    (void)state;
-    line.burst_max = 4;
-    begin_transfer();
-    for (int i = 0; line.failures == 0; i++) {
-        assert_true(i < 10000);
-        step();
-    }
-    run_for(3 * (uint64_t)RTT_US);
-    assert_in_range(answers_in_flight(), 1, 3);
-    assert_in_range(finish_transfer(), 1, CHUNKS / 2);
-    assert_in_range(line.failures, 1, CHUNKS / 8);
-}
-
-/* The holder refuses all requests after the one for the first chunk. */
 static void refuse_within_file(void)
 {
     begin_transfer();
@@ -348,7 +332,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH(test_chunks_share_round_trips),
-        WITH(test_a_holder_of_release_0_7_keeps_a_read_for_others),
         WITH(test_a_busy_holder_costs_no_file),
         WITH(test_a_holder_that_stays_busy_is_left),
         WITH(test_a_holder_that_ignores_a_single_request_is_left),

@@ -83,27 +83,6 @@ static void test_a_leader_without_free_space_sends_the_file_that_it_has(void **s
 }
 
 /* Its request has the index of its corrupted file, and a checksum for each of eight buckets of keys. */
-static void test_a_follower_of_0_4_that_sends_a_summary_gets_the_whole_file(void **state)
-{
-    struct replicas *all = *state;
-    struct pair p = damage(all);
-    struct blob *wanted = blob_try(8 + 8 + 8 * 4);
-    uint64_t refused;
-
-    all->drops[FRAME_SNAPSHOT_WANTED] = true;
-    replicas_start(all, p.n);
-    replicas_run(all, 5 * T_US);
-    assert_int_equal(replicas_view(all, p.n).content, VIEW_CONTENT_LOST);
-    memset(wanted->bytes, 0x5a, wanted->len);
-    put_u64(wanted->bytes, replicas_view(all, p.leader).applied_index);
-    put_u64(wanted->bytes + 8, replicas_view(all, p.leader).applied_index);
-    refused = all->nodes[p.leader].replica->frames_refused;
-    replica_frame(all->nodes[p.leader].replica, REPLICA_ID(p.n), FRAME_SNAPSHOT_WANTED, wanted);
-    blob_unref(wanted);
-    assert_in_range(come_back(all, p.n), WHOLE_FRAMES, 2 * WHOLE_FRAMES);
-    assert_int_equal(all->nodes[p.leader].replica->frames_refused, refused);
-}
-
 static void test_the_leaders_file_may_be_damaged_too(void **state)
 {
     struct replicas *all = *state;
@@ -143,7 +122,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         BOTH(test_the_whole_file_is_sent_once),
         BOTH(test_a_leader_without_free_space_sends_the_file_that_it_has),
-        BOTH(test_a_follower_of_0_4_that_sends_a_summary_gets_the_whole_file),
         BOTH(test_the_leaders_file_may_be_damaged_too),
         IN_MEMORY(test_the_power_may_fail_at_each_step),
     };
