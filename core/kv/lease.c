@@ -63,6 +63,7 @@ int kv_lease_decode(struct dkv_slice key, struct dkv_slice value, struct kv_leas
     lease_out->deadline_ms = decoder_u64(&d);
     flags = decoder_u8(&d);
     lease_out->ends_when_empty = flags == ENDS_WHEN_EMPTY;
+    lease_out->use = lease_out->ends_when_empty ? KV_LEASE_UNKNOWN : KV_LEASE_HELD;
     lease_out->owner.len = decoder_u8(&d);
     lease_out->owner.data = decoder_bytes(&d, lease_out->owner.len);
     if (d.failed || decoder_left(&d) != 0 || flags > ENDS_WHEN_EMPTY || lease_out->id == 0)

@@ -28,12 +28,21 @@ static inline bool kv_ttl_is_valid(uint64_t ttl_ms)
     return ttl_ms > 0 && ttl_ms <= KV_TTL_MS_MAX;
 }
 
+/* Whether a lease counts the time in which the cluster was down.  It is not stored, and nodes may
+ * know more or less of it, so no replicated state may depend on it. */
+enum kv_lease_use {
+    KV_LEASE_HELD, /* It does not: it was granted, or made for a lock, and its holder renews it. */
+    KV_LEASE_OF_KEY,  /* It does: a write with a TTL has made it. */
+    KV_LEASE_UNKNOWN, /* It was loaded, and only its keys can tell. */
+};
+
 struct kv_lease {
     uint64_t id; /* never 0 */
     uint64_t ttl_ms;
     uint64_t deadline_ms;   /* by kv_state.clock_ms */
     bool ends_when_empty;   /* it ends with the entry that leaves it without keys */
     struct dkv_slice owner; /* a token's name; empty: every writer may use it */
+    enum kv_lease_use use;
 };
 
 /* A lease is renewed in memory only until the log has it overdue by this much. */

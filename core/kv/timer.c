@@ -3,12 +3,13 @@
 #include "base/assert.h"
 #include "base/blob.h"
 #include "base/codec.h"
-#include "kv/lease.h"
+#include "base/minmax.h"
 #include "kv/receipt.h"
 
 enum {
     RENEWAL_BYTES = 16,
     TIMER_BYTES = 1 + KV_TIMER_ID_BYTES,
+    DOWNTIME_BYTES = 16,
     DEADLINE_BYTES = TIMER_BYTES + 17 /* without the owner */
 };
 
@@ -68,6 +69,29 @@ struct blob *kv_expire_encode(const struct kv_timer *timers, size_t count)
     return kv_command_encode_payload(KV_OP_EXPIRE, (struct dkv_slice){timers, count * TIMER_BYTES});
 }
 
+struct blob *kv_shorten_encode(struct kv_downtime downtime, const struct kv_timer *leases,
+                               size_t count)
+{
+    struct blob *blob;
+
+    dkv_assert(count > 0 && count <= KV_EXPIRE_MAX);
+    blob = kv_command_allocate(KV_OP_SHORTEN, DOWNTIME_BYTES + count * TIMER_BYTES);
+    if (blob == NULL)
+        return NULL;
+    put_u64(blob->bytes + KV_PAYLOAD_OFFSET, downtime.ms);
+    put_u64(blob->bytes + KV_PAYLOAD_OFFSET + 8, downtime.revision);
+    memcpy(blob->bytes + KV_PAYLOAD_OFFSET + DOWNTIME_BYTES, leases, count * TIMER_BYTES);
+    return blob;
+}
+
+struct kv_downtime kv_shorten_downtime(const struct kv_command *shorten)
+{
+    const uint8_t *at = shorten->payload.data;
+
+    dkv_assert(shorten->op == KV_OP_SHORTEN);
+    return (struct kv_downtime){get_u64(at), get_u64(at + 8)};
+}
+
 uint64_t kv_tick_elapsed_ms(const struct kv_command *tick)
 {
     dkv_assert(tick->op == KV_OP_TICK);
@@ -86,12 +110,23 @@ bool kv_renew_at(const struct kv_command *renew, size_t i, struct kv_renewal *re
     return true;
 }
 
+/* It is empty if the payload is too short. */
+static struct dkv_slice timers_of(const struct kv_command *command)
+{
+    size_t head = command->op == KV_OP_SHORTEN ? min_u64(DOWNTIME_BYTES, command->payload.len) : 0;
+
+    dkv_assert(kv_op_ends_timers(command->op));
+    return (struct dkv_slice){(const uint8_t *)command->payload.data + head,
+                              command->payload.len - head};
+}
+
 bool kv_expire_at(const struct kv_command *expire, size_t i, struct kv_timer *timer_out)
 {
-    dkv_assert(expire->op == KV_OP_EXPIRE);
-    if (i >= expire->payload.len / TIMER_BYTES)
+    struct dkv_slice timers = timers_of(expire);
+
+    if (i >= timers.len / TIMER_BYTES)
         return false;
-    memcpy(timer_out, (const uint8_t *)expire->payload.data + i * TIMER_BYTES, TIMER_BYTES);
+    memcpy(timer_out, (const uint8_t *)timers.data + i * TIMER_BYTES, TIMER_BYTES);
     return true;
 }
 
@@ -123,10 +158,18 @@ bool kv_timer_payload_is_valid(enum kv_op op, struct dkv_slice payload)
         return is_list(payload, RENEWAL_BYTES, KV_RENEW_MAX);
     }
     for (size_t i = 0; kv_expire_at(&command, i, &timer); i++) {
-        if (!timer_is_valid(&timer))
+        if (!timer_is_valid(&timer) || (op == KV_OP_SHORTEN && timer.kind != KV_TIMER_LEASE))
             return false;
     }
-    return is_list(payload, TIMER_BYTES, KV_EXPIRE_MAX);
+    return is_list(timers_of(&command), TIMER_BYTES, KV_EXPIRE_MAX);
+}
+
+struct kv_deadline kv_deadline_of_lease(const struct kv_lease *lease)
+{
+    return (struct kv_deadline){.timer = kv_timer_of_lease(lease->id),
+                                .deadline_ms = lease->deadline_ms,
+                                .ttl_ms = lease->ttl_ms,
+                                .owner = lease->owner};
 }
 
 void kv_deadlines_add(struct kv_deadlines *deadlines, const struct kv_deadline *deadline)

@@ -3,6 +3,7 @@
  *   TICK    u64 elapsed_ms
  *   RENEW   { u64 lease | u64 extra_ms }+
  *   EXPIRE  { u8 kind | id[16] }+
+ *   SHORTEN u64 downtime_ms | u64 revision | { u8 kind | id[16] }+
  *
  * A timer is a record with a deadline: a lease or a receipt.  It exists until an EXPIRE ends it,
  * and is due when kv_state.clock_ms is above deadline_ms: the clock is rounded down. */
@@ -10,7 +11,9 @@
 #define KV_TIMER_H
 
 #include "base/buf.h"
-#include "kv/command.h"
+#include "kv/lease.h"
+
+#define KV_OP_SHORTEN ((enum kv_op)14)
 
 enum { KV_EXPIRE_MAX = 1000, KV_RENEW_MAX = 16384, KV_TIMER_ID_BYTES = 16 };
 
@@ -33,6 +36,19 @@ struct kv_renewal {
     uint64_t extra_ms; /* at most KV_TTL_MS_MAX, as elapsed_ms is */
 };
 
+/* Time that the clock has not counted.  SHORTEN takes it from those of its leases that a write with a
+ * TTL has made, that hold no lock, and that were last written at or before the revision.  It ends
+ * those that are then due.  With KV_OUTCOME_PARTIAL it has skipped some for the limits of an entry. */
+struct kv_downtime {
+    uint64_t ms;
+    uint64_t revision;
+};
+
+static inline bool kv_op_ends_timers(unsigned op)
+{
+    return op == KV_OP_EXPIRE || op == KV_OP_SHORTEN;
+}
+
 /* Each gives a blob with one reference, or NULL when memory is out.  count is at least 1.
  *
  * EXPIRE skips timers that are not due, and leases beyond the limits of an entry.  The machine
@@ -40,10 +56,14 @@ struct kv_renewal {
 struct blob *kv_tick_encode(uint64_t elapsed_ms);
 struct blob *kv_renew_encode(const struct kv_renewal *renewals, size_t count);
 struct blob *kv_expire_encode(const struct kv_timer *timers, size_t count);
+struct blob *kv_shorten_encode(struct kv_downtime downtime, const struct kv_timer *leases,
+                               size_t count);
 
 /* These read a command that kv_command_decode has accepted; false beyond the last member. */
 uint64_t kv_tick_elapsed_ms(const struct kv_command *tick);
 bool kv_renew_at(const struct kv_command *renew, size_t i, struct kv_renewal *renewal_out);
+struct kv_downtime kv_shorten_downtime(const struct kv_command *shorten);
+/* It reads a SHORTEN too. */
 bool kv_expire_at(const struct kv_command *expire, size_t i, struct kv_timer *timer_out);
 
 /* For kv_command_decode. */
@@ -55,6 +75,8 @@ struct kv_deadline {
     uint64_t ttl_ms;        /* of a lease that exists */
     struct dkv_slice owner; /* likewise; borrowed from the report */
 };
+
+struct kv_deadline kv_deadline_of_lease(const struct kv_lease *lease); /* borrows its owner */
 
 /* Deadlines in the order in which they were set.  Zero-initialised is empty.  It may move between
  * threads, and its holder frees it with kv_deadlines_fini, which leaves it empty. */

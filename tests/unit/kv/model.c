@@ -192,8 +192,11 @@ static unsigned run_lease_op(struct run *r, const struct kv_txn_op *op)
     if (r->was_granted[op->lease] || r->before.leases[op->lease].id != 0)
         return KV_OUTCOME_LEASE_EXISTS;
     r->was_granted[op->lease] = true;
-    r->m->leases[op->lease] = (struct kv_lease){op->lease, op->ttl_ms, r->m->clock_ms + op->ttl_ms,
-                                                op->flags != 0, r->txn->caller};
+    r->m->leases[op->lease] = (struct kv_lease){.id = op->lease,
+                                                .ttl_ms = op->ttl_ms,
+                                                .deadline_ms = r->m->clock_ms + op->ttl_ms,
+                                                .ends_when_empty = op->flags != 0,
+                                                .owner = r->txn->caller};
     return 0;
 }
 
