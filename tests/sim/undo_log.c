@@ -89,10 +89,11 @@ static void check_growth(struct node *n, struct history_reader *reader, uint64_t
 
 static void read_at(struct node *n, struct history_reader *reader, uint64_t revision)
 {
-    struct history_undo undo = {.revision = revision,
-                                .epoch = n->host->history->epoch,
-                                .keys = {model_key_name(0), model_key_name(MODEL_KEYS - 1), false},
-                                .limit = MODEL_KEYS};
+    struct history_undo undo = {
+        .revision = revision,
+        .epoch = n->host->history->epoch,
+        .keys = {.first = model_key_name(0), .last = model_key_name(MODEL_KEYS - 1)},
+        .limit = MODEL_KEYS};
     int status = history_undo_run(n->host->history, reader, &undo);
 
     if (status == DKV_OK) {

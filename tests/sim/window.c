@@ -137,7 +137,8 @@ static void begin_read(struct node *n, const struct history_status *window)
 
 static void end_read(struct node *n)
 {
-    const struct history_keys keys = {model_key_name(0), model_key_name(MODEL_KEYS - 1), false};
+    const struct history_keys keys = {.first = model_key_name(0),
+                                      .last = model_key_name(MODEL_KEYS - 1)};
     struct past_read *read = &n->window->read;
     struct history_past *past = NULL;
     struct kv_change change;
