@@ -65,6 +65,7 @@ sluggish 44
 slow-volatile 31
 many-files 36
 keys-limit 17
+reverse-after 17 67 73
 BUGS
 
 # Sanitizers distort times, so case 42 does not judge them there.

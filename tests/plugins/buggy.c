@@ -30,18 +30,42 @@ enum bug {
     MANY_FILES,    /* each batch opens descriptors */
     SHORT_HEAD,    /* a scan of keys cuts values a byte too early; over a synchronous store */
     KEYS_LIMIT,    /* SCAN_LIMIT in a scan of keys */
+    REVERSE_AFTER, /* a reverse scan ignores `after` */
     DAMAGE_GET,    /* a damaged record is absent */
     DAMAGE_SCAN,   /* it is the end of a scan */
     DAMAGE_KEYS,   /* it is the end of a scan of keys */
     DAMAGE_VIEW    /* it is the end of a snapshot */
 };
 
-static const char *const names[] = {
-    "none",         "scan-order",    "scan-limit",  "lost-delete", "last-put-lost", "key-ends-at-0",
-    "loose-limit",  "stale-index",   "repeats",     "torn-batch",  "late-view",     "lost-pair",
-    "restore-adds", "eager-restore", "not-durable", "inline-done", "forgets",       "leaks",
-    "sluggish",     "slow-volatile", "many-files",  "short-head",  "keys-limit",    "damage-get",
-    "damage-scan",  "damage-keys",   "damage-view", NULL};
+static const char *const names[] = {"none",
+                                    "scan-order",
+                                    "scan-limit",
+                                    "lost-delete",
+                                    "last-put-lost",
+                                    "key-ends-at-0",
+                                    "loose-limit",
+                                    "stale-index",
+                                    "repeats",
+                                    "torn-batch",
+                                    "late-view",
+                                    "lost-pair",
+                                    "restore-adds",
+                                    "eager-restore",
+                                    "not-durable",
+                                    "inline-done",
+                                    "forgets",
+                                    "leaks",
+                                    "sluggish",
+                                    "slow-volatile",
+                                    "many-files",
+                                    "short-head",
+                                    "keys-limit",
+                                    "reverse-after",
+                                    "damage-get",
+                                    "damage-scan",
+                                    "damage-keys",
+                                    "damage-view",
+                                    NULL};
 
 struct buggy_options {
     int64_t bug;
@@ -302,6 +326,13 @@ static int buggy_scan_keys(struct dkv_reader *base, struct dkv_scan *scan)
     return hide_damage(dkv_wrap_scan_keys(base, scan), bug_of(base->store) == DAMAGE_KEYS, DKV_OK);
 }
 
+static int buggy_scan_reverse(struct dkv_reader *base, struct dkv_scan *scan)
+{
+    if (bug_of(base->store) == REVERSE_AFTER)
+        scan->after.len = 0;
+    return dkv_wrap_scan_reverse(base, scan);
+}
+
 static int buggy_snapshot_open(struct dkv_store *base, struct dkv_snapshot **snapshot_out)
 {
     int status = dkv_wrap_snapshot_open(base, snapshot_out);
@@ -422,6 +453,7 @@ static const struct dkv_storage_ops operations = {
     .get = buggy_get,
     .scan = buggy_scan,
     .scan_keys = buggy_scan_keys,
+    .scan_reverse = buggy_scan_reverse,
     .apply = buggy_apply,
     .applied = buggy_applied,
     .sync = buggy_sync,

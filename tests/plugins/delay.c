@@ -159,6 +159,15 @@ static int call_scan_keys(void *inner, struct dkv_op *op)
                : reader->store->ops->scan_keys(reader, (struct dkv_scan *)op);
 }
 
+static int call_scan_reverse(void *inner, struct dkv_op *op)
+{
+    struct dkv_reader *reader = inner;
+
+    return reader->store->ops->scan_reverse == NULL
+               ? DKV_ENOTSUP
+               : reader->store->ops->scan_reverse(reader, (struct dkv_scan *)op);
+}
+
 static int call_summary(void *inner, struct dkv_op *op)
 {
     struct dkv_reader *reader = inner;
@@ -244,7 +253,7 @@ static void delay_reader_close(struct dkv_reader *base)
 static int reader_add(struct dkv_reader *base, struct dkv_op *op,
                       int (*call)(void *inner, struct dkv_op *op))
 {
-    bool is_scan = call == call_scan || call == call_scan_keys;
+    bool is_scan = call == call_scan || call == call_scan_keys || call == call_scan_reverse;
     uint64_t extra_ms = is_scan ? store_of(base->store)->scan_delay_ms : 0;
 
     return lane_add(&((struct delay_reader *)base)->lane, extra_ms, dkv_wrap_reader_inner(base), op,
@@ -259,6 +268,11 @@ static int delay_get(struct dkv_reader *base, struct dkv_get *get)
 static int delay_scan(struct dkv_reader *base, struct dkv_scan *scan)
 {
     return reader_add(base, &scan->read.op, call_scan);
+}
+
+static int delay_scan_reverse(struct dkv_reader *base, struct dkv_scan *scan)
+{
+    return reader_add(base, &scan->read.op, call_scan_reverse);
 }
 
 static int delay_scan_keys(struct dkv_reader *base, struct dkv_scan *scan)
@@ -309,6 +323,7 @@ static const struct dkv_storage_ops operations = {
     .get = delay_get,
     .scan = delay_scan,
     .scan_keys = delay_scan_keys,
+    .scan_reverse = delay_scan_reverse,
     .apply = delay_apply,
     .applied = dkv_wrap_applied,
     .sync = delay_sync,

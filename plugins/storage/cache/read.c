@@ -179,6 +179,16 @@ int cache_scan_keys(struct dkv_reader *base, struct dkv_scan *scan)
     return scan_pass(base, scan, dkv_wrap_scan_keys);
 }
 
+int cache_scan_reverse(struct dkv_reader *base, struct dkv_scan *scan)
+{
+    return scan_pass(base, scan, dkv_wrap_scan_reverse);
+}
+
+int cache_scan_keys_reverse(struct dkv_reader *base, struct dkv_scan *scan)
+{
+    return scan_pass(base, scan, dkv_wrap_scan_keys_reverse);
+}
+
 struct passed_summary {
     struct dkv_summary inner; /* first */
     struct dkv_summary *outer;

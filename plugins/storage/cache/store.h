@@ -103,6 +103,8 @@ void cache_reader_close(struct dkv_reader *base);
 int cache_get(struct dkv_reader *base, struct dkv_get *get);
 int cache_scan(struct dkv_reader *base, struct dkv_scan *scan);
 int cache_scan_keys(struct dkv_reader *base, struct dkv_scan *scan);
+int cache_scan_reverse(struct dkv_reader *base, struct dkv_scan *scan);
+int cache_scan_keys_reverse(struct dkv_reader *base, struct dkv_scan *scan);
 int cache_summary(struct dkv_reader *base, struct dkv_summary *summary);
 
 /* write.c */

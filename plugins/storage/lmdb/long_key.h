@@ -50,6 +50,7 @@ struct long_walk {
     struct row row;       /* of that key */
 
     struct dkv_slice prefix;
+    bool is_reverse;
     unsigned depth;
     struct long_level {
         struct cursor cursor;
@@ -63,6 +64,10 @@ struct long_walk {
  * below the prefix. */
 bool long_walk_start(struct long_walk *walk, const struct view *view, unsigned content,
                      struct dkv_slice prefix, struct dkv_slice from);
+/* Goes to the last key below `above`, if that has the prefix.  An empty `above` is no bound, and none
+ * lies beyond the end of the prefix. */
+bool long_walk_start_reverse(struct long_walk *walk, const struct view *view, unsigned content,
+                             struct dkv_slice prefix, struct dkv_slice above);
 bool long_walk_next(struct long_walk *walk);
 
 /* long_write.c */

@@ -72,8 +72,28 @@ static bool level_seek(struct long_walk *walk, uint64_t node, struct dkv_slice k
            cursor_verify(&level->cursor);
 }
 
-/* Loads the row at the position, and the key up to its segment.  That is empty behind the node. */
-static bool level_load(struct long_walk *walk)
+/* Goes behind the last edge of the node. */
+static bool level_seek_end(struct long_walk *walk, uint64_t node)
+{
+    struct long_level *level = &walk->levels[walk->depth];
+    uint64_t next = htobe64(node + 1);
+
+    level->node = node;
+    level->previous = (struct dkv_slice){"", 0};
+    return edge_find(&level->cursor, (struct dkv_slice){&next, sizeof(next)}, &walk->row) &&
+           cursor_verify(&level->cursor);
+}
+
+static bool is_in_order(const struct long_walk *walk, struct dkv_slice previous,
+                        struct dkv_slice edge)
+{
+    if (walk->is_reverse)
+        return previous.len == 0 || key_compare(edge, previous) < 0;
+    return key_compare(previous, edge) < 0;
+}
+
+/* Loads the row that `read` gives, and the key up to its segment.  That is empty outside the node. */
+static bool level_load(struct long_walk *walk, bool (*read)(struct cursor *, struct row *))
 {
     struct long_level *level = &walk->levels[walk->depth];
     size_t offset = (size_t)walk->depth * SEGMENT_BYTES, len;
@@ -81,13 +101,13 @@ static bool level_load(struct long_walk *walk)
     struct row *row = &walk->row;
 
     walk->key = (struct dkv_slice){walk->bytes, 0};
-    if (!cursor_row(&level->cursor, row))
+    if (!read(&level->cursor, row))
         return false;
     if (row->key.len == 0)
         return true;
     if (!row_verify_key(view, row))
         return false;
-    if (row->key.len <= sizeof(level->node) || key_compare(level->previous, row->key) >= 0)
+    if (row->key.len <= sizeof(level->node) || !is_in_order(walk, level->previous, row->key))
         return view_damaged(view, row->page, "its keys are out of order");
     level->previous = row->key;
     if (key_head(row->key) != level->node)
@@ -99,15 +119,22 @@ static bool level_load(struct long_walk *walk)
 }
 
 /* Follows the link that was loaded. */
-static bool descend(struct long_walk *walk, struct dkv_slice key)
+static bool follow_link(struct long_walk *walk, struct link *link_out)
 {
     const struct view *view = walk->levels[0].cursor.view;
-    struct link link;
 
+    *link_out = (struct link){0};
     if (walk->depth + 1 == SEGMENTS_MAX)
         return view_damaged(view, walk->row.page, "a key is too long");
     walk->depth++;
-    return link_read(view, &walk->row, &link) && level_seek(walk, link.child, key);
+    return link_read(view, &walk->row, link_out);
+}
+
+static bool descend(struct long_walk *walk, struct dkv_slice key)
+{
+    struct link link;
+
+    return follow_link(walk, &link) && level_seek(walk, link.child, key);
 }
 
 static bool is_behind_prefix(const struct long_walk *walk)
@@ -120,7 +147,7 @@ static bool is_behind_prefix(const struct long_walk *walk)
 /* Goes on from the position until it is at a key or at the end. */
 static bool settle(struct long_walk *walk)
 {
-    while (level_load(walk)) {
+    while (level_load(walk, cursor_row)) {
         if (walk->key.len == 0 && walk->depth > 0) {
             walk->depth--;
             cursor_leaf(&walk->levels[walk->depth].cursor)->index++;
@@ -136,24 +163,69 @@ static bool settle(struct long_walk *walk)
     return false;
 }
 
-bool long_walk_start(struct long_walk *walk, const struct view *view, unsigned content,
-                     struct dkv_slice prefix, struct dkv_slice from)
+/* The same backwards, from before the position. */
+static bool settle_reverse(struct long_walk *walk)
+{
+    while (level_load(walk, cursor_previous)) {
+        bool is_link = edge_is_link(walk->row.key);
+        struct link link;
+
+        if (walk->key.len == 0 && walk->depth > 0) {
+            walk->depth--;
+            continue;
+        }
+        if (is_link ? is_behind_prefix(walk) : !key_has_prefix(walk->key, walk->prefix))
+            walk->key.len = 0;
+        if (walk->key.len == 0 || !is_link)
+            return true;
+        if (!follow_link(walk, &link) || !level_seek_end(walk, link.child))
+            return false;
+    }
+    return false;
+}
+
+static void walk_init(struct long_walk *walk, const struct view *view, unsigned content,
+                      struct dkv_slice prefix, bool is_reverse)
 {
     walk->prefix = prefix;
+    walk->is_reverse = is_reverse;
     walk->depth = 0;
     for (unsigned i = 0; i < SEGMENTS_MAX; i++)
         cursor_init(&walk->levels[i].cursor, view, ENV_LONG + content);
-    if (!level_seek(walk, 0, from))
+}
+
+/* Follows the key's links, and goes to the first edge that is not below its rest. */
+static bool seek(struct long_walk *walk, struct dkv_slice key)
+{
+    if (!level_seek(walk, 0, key))
         return false;
     while (edge_is_link(walk->row.key)) {
-        if (!level_load(walk) || !descend(walk, from))
+        if (!level_load(walk, cursor_row) || !descend(walk, key))
             return false;
     }
-    return settle(walk);
+    return true;
+}
+
+bool long_walk_start(struct long_walk *walk, const struct view *view, unsigned content,
+                     struct dkv_slice prefix, struct dkv_slice from)
+{
+    walk_init(walk, view, content, prefix, false);
+    return seek(walk, from) && settle(walk);
+}
+
+/* A damaged key that looks like the bound would be left out unseen, so that one is verified too. */
+bool long_walk_start_reverse(struct long_walk *walk, const struct view *view, unsigned content,
+                             struct dkv_slice prefix, struct dkv_slice above)
+{
+    walk_init(walk, view, content, prefix, true);
+    return (above.len > 0 ? seek(walk, above) : level_seek_end(walk, 0)) &&
+           (walk->row.key.len == 0 || level_load(walk, cursor_row)) && settle_reverse(walk);
 }
 
 bool long_walk_next(struct long_walk *walk)
 {
+    if (walk->is_reverse)
+        return settle_reverse(walk);
     cursor_leaf(&walk->levels[walk->depth].cursor)->index++;
     return settle(walk);
 }

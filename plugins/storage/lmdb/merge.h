@@ -12,7 +12,8 @@
 
 struct merge_item {
     const struct entry *entry;
-    const struct entry *const *next, *const *end; /* the rest of its run */
+    const struct entry *const *next, *const
+                                         *end; /* the rest of its run; in reverse, before `next` */
 };
 
 /* What merge_next() gives of each value. */
@@ -36,11 +37,14 @@ struct merge {
     bool has_row;
     struct row row;              /* of the next short key, if has_row; its key is verified */
     struct long_walk *long_walk; /* NULL if the content has no long keys */
-    struct row *file_row;        /* the lesser of both; NULL at the end of the file */
+    struct row *file_row;        /* the earlier of both; NULL at the end of the file */
     struct dkv_slice file_key;
     bool is_row_taken; /* the cursor has to move before the next step */
     struct dkv_slice prefix;
-    enum merge_output output; /* set after merge_note() */
+
+    /* These are set after merge_note(). */
+    enum merge_output output;
+    bool is_reverse;
 };
 
 void merge_note(struct merge *merge, const struct lmdb_store *store);

@@ -185,6 +185,8 @@ void lmdb_reader_close(struct dkv_reader *base);
 int lmdb_get(struct dkv_reader *base, struct dkv_get *get);
 int lmdb_scan(struct dkv_reader *base, struct dkv_scan *scan);
 int lmdb_scan_keys(struct dkv_reader *base, struct dkv_scan *scan);
+int lmdb_scan_reverse(struct dkv_reader *base, struct dkv_scan *scan);
+int lmdb_scan_keys_reverse(struct dkv_reader *base, struct dkv_scan *scan);
 /* Repeats in a fresh view a walk that has found corruption after so many rows.  DKV_EUNAVAIL: it is not
  * confirmed.  The caller holds no lock. */
 int reader_confirm_corruption(struct dkv_store *base, struct dkv_slice prefix,

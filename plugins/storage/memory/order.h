@@ -44,6 +44,11 @@ void order_seek(const struct order *order, struct dkv_slice prefix, struct dkv_s
                 struct order_at *at_out);
 /* The entry behind the place, which moves on; NULL at the end. */
 struct entry *order_next(const struct order *order, struct order_at *at);
+/* Behind the last entry that is less than `after` (len 0: no such bound) and not beyond `prefix`. */
+void order_seek_reverse(const struct order *order, struct dkv_slice prefix, struct dkv_slice after,
+                        struct order_at *at_out);
+/* The entry before the place, which moves back; NULL at the beginning. */
+struct entry *order_previous(const struct order *order, struct order_at *at);
 
 /* Keys that begin with prefix, without tombstones, and the highest revision of them. */
 void order_summary(const struct order *order, struct dkv_slice prefix, uint64_t *count_out,

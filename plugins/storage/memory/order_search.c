@@ -236,6 +236,44 @@ struct entry *order_next(const struct order *order, struct order_at *at)
     return ref_entry(leaf->refs[at->slots[0]++]);
 }
 
+void order_seek_reverse(const struct order *order, struct dkv_slice prefix, struct dkv_slice after,
+                        struct order_at *at_out)
+{
+    struct probe probe = {prefix, AFTER_PREFIX};
+
+    if (order->root == NULL)
+        return;
+    if (after.len > 0 && (key_has_prefix(after, prefix) || key_compare(after, prefix) < 0))
+        probe = (struct probe){after, BEFORE_KEY};
+    (void)order_locate(order, &probe, at_out);
+}
+
+static bool previous_leaf(const struct order *order, struct order_at *at)
+{
+    unsigned level = 1;
+
+    while (level <= order->levels && at->slots[level] == 0)
+        level++;
+    if (level > order->levels)
+        return false;
+    at->slots[level]--;
+    at->nodes[level - 1] = ((const struct inner *)at->nodes[level])->children[at->slots[level]];
+    go_to_edge(at, level - 1, true);
+    return true;
+}
+
+struct entry *order_previous(const struct order *order, struct order_at *at)
+{
+    const struct leaf *leaf;
+
+    if (order->root == NULL || (at->slots[0] == 0 && !previous_leaf(order, at)))
+        return NULL;
+    leaf = at->nodes[0];
+    if (--at->slots[0] >= 8)
+        __builtin_prefetch(ref_entry(leaf->refs[at->slots[0] - 8]));
+    return ref_entry(leaf->refs[at->slots[0]]);
+}
+
 void sum_entries(struct sum *sum, const struct leaf *leaf, unsigned from, unsigned to)
 {
     for (unsigned i = from; i < to; i++) {

@@ -10,11 +10,16 @@
 
 enum { SCAN_SLICE = 1024 /* keys that a list looks at before the writer gets its turn */ };
 
+struct scan_kind {
+    size_t value_max;
+    bool is_reverse;
+};
+
 struct memory_reader {
     struct dkv_reader base;
     int fd; /* -1: nothing ever waits */
     struct event *event;
-    struct dkv_op *first, *last; /* that wait; plugin[0] is the next, plugin[1] set: a summary */
+    struct dkv_op *first, *last; /* that wait; plugin[0] is the next, plugin[1] a scan's kind */
     struct memory_reader *next;  /* of those that are to be woken; store.ordering */
     bool is_listed;
 };
@@ -37,19 +42,21 @@ static int emit(struct dkv_scan *scan, const struct entry *entry, size_t value_m
 /* Emits what `index` sees, until `limit` keys in all are out or SCAN_SLICE were looked at.  Gives the entry
  * that comes last then; NULL: that was all. */
 static const struct entry *scan_slice(const struct order *order, struct dkv_scan *scan,
-                                      size_t value_max, struct dkv_slice after, uint64_t index,
-                                      uint64_t *emitted)
+                                      const struct scan_kind *kind, struct dkv_slice after,
+                                      uint64_t index, uint64_t *emitted)
 {
     struct order_at at;
 
-    order_seek(order, scan->prefix, after, &at);
+    (kind->is_reverse ? order_seek_reverse : order_seek)(order, scan->prefix, after, &at);
     for (unsigned i = 1;; i++) {
-        const struct entry *entry = order_next(order, &at), *seen;
+        const struct entry *entry =
+            kind->is_reverse ? order_previous(order, &at) : order_next(order, &at);
+        const struct entry *seen;
 
         if (entry == NULL || !has_prefix(entry, scan->prefix))
             return NULL;
         seen = entry_seen(entry, index);
-        if (seen != NULL && (emit(scan, seen, value_max) != 0 || ++*emitted == scan->limit))
+        if (seen != NULL && (emit(scan, seen, kind->value_max) != 0 || ++*emitted == scan->limit))
             return NULL;
         if (i == SCAN_SLICE)
             return entry;
@@ -57,7 +64,7 @@ static const struct entry *scan_slice(const struct order *order, struct dkv_scan
 }
 
 /* A short list needs no view, because nothing changes while it is made.  DKV_PENDING: there is no order. */
-static int scan_now(struct memory_store *s, struct dkv_scan *scan, size_t value_max)
+static int scan_now(struct memory_store *s, struct dkv_scan *scan, const struct scan_kind *kind)
 {
     struct dkv_slice after = scan->after;
     const struct entry *last;
@@ -73,7 +80,7 @@ static int scan_now(struct memory_store *s, struct dkv_scan *scan, size_t value_
     while (status == DKV_OK) {
         uint64_t index = view == NULL ? table->applied : view->in_table.index;
 
-        last = scan_slice(table->order, scan, value_max, after, index, &emitted);
+        last = scan_slice(table->order, scan, kind, after, index, &emitted);
         if (last == NULL)
             break;
         if (view == NULL && (view = memory_view_pin(s)) == NULL) {
@@ -160,7 +167,7 @@ static bool is_late(const struct memory_store *s, const struct dkv_op *op)
 static int try_again(struct memory_reader *reader, struct dkv_op *op)
 {
     struct memory_store *s = (struct memory_store *)reader->base.store;
-    int status = op->plugin[1] == NULL ? scan_now(s, (struct dkv_scan *)op, SIZE_MAX)
+    int status = op->plugin[1] != NULL ? scan_now(s, (struct dkv_scan *)op, op->plugin[1])
                                        : summary_now(s, (struct dkv_summary *)op);
 
     return status == DKV_PENDING && is_late(s, op) ? DKV_EUNAVAIL : status;
@@ -208,7 +215,9 @@ static void on_wake(evutil_socket_t fd, short what, void *ctx)
         (void)event_del(reader->event);
 }
 
-static int wait_for_order(struct memory_reader *reader, struct dkv_op *op, bool is_summary)
+/* A summary has no kind. */
+static int wait_for_order(struct memory_reader *reader, struct dkv_op *op,
+                          const struct scan_kind *kind)
 {
     const struct timeval interval = {.tv_usec = 250000};
     int status = want_order(reader);
@@ -217,26 +226,46 @@ static int wait_for_order(struct memory_reader *reader, struct dkv_op *op, bool 
         return status;
     if (reader->first == NULL && event_add(reader->event, &interval) != 0)
         return DKV_ENOMEM;
-    op->plugin[1] = is_summary ? reader : NULL;
+    op->plugin[1] = (void *)kind;
     queue_push(reader, op);
     return DKV_PENDING;
 }
 
-int memory_scan(struct dkv_reader *base, struct dkv_scan *scan)
+static int scan_run(struct dkv_reader *base, struct dkv_scan *scan, const struct scan_kind *kind)
 {
-    int status = scan_now((struct memory_store *)base->store, scan, SIZE_MAX);
+    int status = scan_now((struct memory_store *)base->store, scan, kind);
 
     return status != DKV_PENDING
                ? status
-               : wait_for_order((struct memory_reader *)base, &scan->read.op, false);
+               : wait_for_order((struct memory_reader *)base, &scan->read.op, kind);
 }
 
-/* A scan that waits for the order emits whole values, which the ABI allows. */
+int memory_scan(struct dkv_reader *base, struct dkv_scan *scan)
+{
+    static const struct scan_kind kind = {.value_max = SIZE_MAX};
+
+    return scan_run(base, scan, &kind);
+}
+
 int memory_scan_keys(struct dkv_reader *base, struct dkv_scan *scan)
 {
-    int status = scan_now((struct memory_store *)base->store, scan, DKV_VALUE_HEAD_BYTES);
+    static const struct scan_kind kind = {.value_max = DKV_VALUE_HEAD_BYTES};
 
-    return status != DKV_PENDING ? status : memory_scan(base, scan);
+    return scan_run(base, scan, &kind);
+}
+
+int memory_scan_reverse(struct dkv_reader *base, struct dkv_scan *scan)
+{
+    static const struct scan_kind kind = {.value_max = SIZE_MAX, .is_reverse = true};
+
+    return scan_run(base, scan, &kind);
+}
+
+int memory_scan_keys_reverse(struct dkv_reader *base, struct dkv_scan *scan)
+{
+    static const struct scan_kind kind = {.value_max = DKV_VALUE_HEAD_BYTES, .is_reverse = true};
+
+    return scan_run(base, scan, &kind);
 }
 
 int memory_summary(struct dkv_reader *base, struct dkv_summary *summary)
@@ -244,7 +273,7 @@ int memory_summary(struct dkv_reader *base, struct dkv_summary *summary)
     int status = summary_now((struct memory_store *)base->store, summary);
 
     return status != DKV_PENDING ? status
-                                 : wait_for_order((struct memory_reader *)base, &summary->op, true);
+                                 : wait_for_order((struct memory_reader *)base, &summary->op, NULL);
 }
 
 /* --- opening and closing --- */

@@ -85,6 +85,8 @@ int memory_reader_open(struct dkv_store *base, struct event_base *loop,
 void memory_reader_close(struct dkv_reader *base);
 int memory_scan(struct dkv_reader *base, struct dkv_scan *scan);
 int memory_scan_keys(struct dkv_reader *base, struct dkv_scan *scan);
+int memory_scan_reverse(struct dkv_reader *base, struct dkv_scan *scan);
+int memory_scan_keys_reverse(struct dkv_reader *base, struct dkv_scan *scan);
 int memory_summary(struct dkv_reader *base, struct dkv_summary *summary);
 
 /* Sees to it that the present table gets an order, if it has none.  The caller holds `ordering`. */
@@ -114,7 +116,8 @@ int memory_rewrite(struct dkv_store *base, struct dkv_rewrite *rewrite, struct d
         .restore_open = memory_restore_open, .restore_write = memory_restore_write,                \
         .restore_commit = memory_restore_commit, .restore_abort = memory_restore_abort,            \
         .summary = memory_summary, .stats = memory_stats, .scan_keys = memory_scan_keys,           \
-        .rewrite = memory_rewrite,                                                                 \
+        .rewrite = memory_rewrite, .scan_reverse = memory_scan_reverse,                            \
+        .scan_keys_reverse = memory_scan_keys_reverse,                                             \
     }
 
 #endif

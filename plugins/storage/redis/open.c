@@ -256,6 +256,10 @@ static int open_any(struct redis_store *store, bool is_anew, struct dkv_error *e
 
 static void warn_about_settings(const struct redis_store *store)
 {
+    if (store->denies_reverse)
+        store->host->log(store->host->ctx, DKV_LOG_WARNING,
+                         "Redis denies ZREVRANGEBYLEX, so keys cannot be listed in reverse: allow "
+                         "+zrevrangebylex");
     if (!store->has_info)
         store->host->log(store->host->ctx, DKV_LOG_WARNING,
                          "Redis denies INFO, so its memory cannot be watched: make sure that "

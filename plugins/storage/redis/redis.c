@@ -96,6 +96,7 @@ static const struct dkv_storage_ops operations = {
     .check = redis_check,
     .limits = redis_limits,
     .rewrite = redis_rewrite,
+    .scan_reverse = redis_scan_reverse,
 };
 
 DKV_PLUGIN_DECLARE(.name = "redis", .version = PACKAGE_VERSION, .kind = DKV_PLUGIN_STORAGE,

@@ -25,8 +25,8 @@ struct scan_call {
     struct moment asked;
     struct meta moment; /* of the first page */
     uint64_t emitted;
-    bool is_unknown;
-    char *from, *to; /* as ZRANGEBYLEX wants them */
+    bool is_unknown, is_reverse;
+    char *from, *to; /* as ZRANGEBYLEX or ZREVRANGEBYLEX wants them */
     size_t from_len, to_len;
 };
 
@@ -53,23 +53,26 @@ static bool set_bound(char **to, size_t *len_out, char kind, struct dkv_slice by
 
 static bool set_bounds(struct scan_call *call)
 {
-    struct dkv_slice none = {NULL, 0}, prefix = call->scan->prefix, after = call->scan->after;
+    struct dkv_slice prefix = call->scan->prefix, after = call->scan->after, low = prefix, high;
+    char low_kind = prefix.len > 0 ? '[' : '-', high_kind, *room = malloc(prefix.len + 1);
     bool is_set;
 
-    if (after.len > 0 && key_compare(after, prefix) >= 0)
-        is_set = set_bound(&call->from, &call->from_len, '(', after);
-    else if (prefix.len > 0)
-        is_set = set_bound(&call->from, &call->from_len, '[', prefix);
-    else
-        is_set = set_bound(&call->from, &call->from_len, '-', none);
-    /* The first key behind those with the prefix: the last byte that can grow does. */
-    while (prefix.len > 0 && ((const unsigned char *)prefix.data)[prefix.len - 1] == 0xff)
-        prefix.len--;
-    if (!is_set || !set_bound(&call->to, &call->to_len, prefix.len == 0 ? '+' : '(', prefix))
+    if (room == NULL)
         return false;
-    if (prefix.len > 0)
-        call->to[prefix.len]++;
-    return true;
+    high = call->is_reverse ? key_above_scan(prefix, after, room) : key_after_prefix(prefix, room);
+    high_kind = high.len > 0 ? '(' : '+';
+    if (!call->is_reverse && after.len > 0 && key_compare(after, prefix) >= 0) {
+        low = after;
+        low_kind = '(';
+    }
+    if (call->is_reverse)
+        is_set = set_bound(&call->from, &call->from_len, high_kind, high) &&
+                 set_bound(&call->to, &call->to_len, low_kind, low);
+    else
+        is_set = set_bound(&call->from, &call->from_len, low_kind, low) &&
+                 set_bound(&call->to, &call->to_len, high_kind, high);
+    free(room);
+    return is_set;
 }
 
 /* A reply counts towards maxmemory until it is read. */
@@ -92,12 +95,14 @@ static int send_scan(struct scan_call *call, struct link *link)
         return DKV_EUNAVAIL;
     call->asked = store_moment(call->store);
     script_begin(wire, call->is_unknown ? NULL : &call->store->scripts, SCRIPT_PAGE,
-                 (struct script_keys){call->store->keys, 2}, 5);
+                 (struct script_keys){call->store->keys, 2}, call->is_reverse ? 6 : 5);
     wire_add(wire, call->from, call->from_len);
     wire_add(wire, call->to, call->to_len);
     wire_add_number(wire, left < PAGE_KEYS ? left : PAGE_KEYS);
     wire_add_number(wire, page_bytes(call));
     wire_add(wire, "", 0);
+    if (call->is_reverse)
+        wire_add_text(wire, "reverse");
     return link_end(link, &call->request, 1) ? DKV_PENDING : DKV_EUNAVAIL;
 }
 
@@ -143,6 +148,10 @@ static int judge(struct scan_call *call, const redisReply *reply)
         call->is_unknown = true;
         return send_scan(call, call->request.link);
     }
+    /* The node goes on without ZREVRANGEBYLEX.  Other requests report any other denial. */
+    if (reply->type == REDIS_REPLY_ERROR && call->is_reverse &&
+        fault_of_reply(reply->str).kind == FAULT_COMMAND_DENIED)
+        return DKV_ENOTSUP;
     if (reply->type == REDIS_REPLY_ERROR)
         return store_refused(call->store, reply->str);
     if (reply->type == REDIS_REPLY_INTEGER && reply->integer == SCRIPT_DAMAGED)
@@ -197,6 +206,7 @@ static int begin_scan(struct redis_reader *reader, struct dkv_scan *scan)
     call->reader = reader;
     call->store = store_of(reader->base.store);
     call->scan = scan;
+    call->is_reverse = scan->read.op.plugin[1] != NULL;
     status = set_bounds(call) ? send_scan(call, reader->link) : DKV_ENOMEM;
     if (status != DKV_PENDING)
         scan_free(call);
@@ -215,13 +225,25 @@ void scan_send_next(void *reader)
     op->done(op, status);
 }
 
-int redis_scan(struct dkv_reader *base, struct dkv_scan *scan)
+/* While it waits, plugin[1] marks a reverse scan. */
+static int queue_scan(struct dkv_reader *base, struct dkv_scan *scan, bool is_reverse)
 {
     struct redis_store *store = store_of(base->store);
 
     if (store->failure != DKV_OK)
         return store->failure;
     store->stats.reads++;
+    scan->read.op.plugin[1] = is_reverse ? scan : NULL;
     backlog_append(&reader_of(base)->scans, &scan->read.op);
     return DKV_PENDING;
+}
+
+int redis_scan(struct dkv_reader *base, struct dkv_scan *scan)
+{
+    return queue_scan(base, scan, false);
+}
+
+int redis_scan_reverse(struct dkv_reader *base, struct dkv_scan *scan)
+{
+    return queue_scan(base, scan, true);
 }

@@ -93,7 +93,8 @@
     "return reply\n"
 
 /* KEYS: data, order, and for a snapshot old, old_order.
- * ARGV: from, to (as ZRANGEBYLEX wants them), most keys, most bytes, meta of the snapshot or "".
+ * ARGV: from, to (as ZRANGEBYLEX wants them), most keys, most bytes, meta of the snapshot or "",
+ * and one more if the greatest key comes first.
  * Answers with the meta field, then for the content and for what was kept for the snapshot: whether
  * that is all, and pairs. */
 #define PAGE_LUA                                                                                   \
@@ -104,7 +105,8 @@
     "local most, room = tonumber(ARGV[3]), tonumber(ARGV[4])\n"                                    \
     "local is_whole = true\n"                                                                      \
     "local function page(data, order)\n"                                                           \
-    "  local names = call('ZRANGEBYLEX', order, ARGV[1], ARGV[2], 'LIMIT', '0', ARGV[3])\n"        \
+    "  local range = ARGV[6] and 'ZREVRANGEBYLEX' or 'ZRANGEBYLEX'\n"                              \
+    "  local names = call(range, order, ARGV[1], ARGV[2], 'LIMIT', '0', ARGV[3])\n"                \
     "  local pairs, bytes, is_all = {}, 0, #names < most\n"                                        \
     "  for k = 1, #names do\n"                                                                     \
     "    if bytes >= room then is_all = false break end\n"                                         \

@@ -71,6 +71,7 @@ struct redis_store {
     char process[CLAIM_NAME_MAX]; /* the name of this one there */
     bool needs_short_replies;     /* client-output-buffer-limit is low, or may be */
     bool has_no_output_limit;     /* It is known to be 0. */
+    bool denies_reverse;          /* ZREVRANGEBYLEX, when the store was opened */
     uint64_t epoch_first;         /* of this process's first write */
     struct scripts scripts;
     struct redis_stats stats;
@@ -157,6 +158,7 @@ int redis_reader_open(struct dkv_store *base, struct event_base *loop,
 void redis_reader_close(struct dkv_reader *base);
 int redis_get(struct dkv_reader *base, struct dkv_get *get);
 int redis_scan(struct dkv_reader *base, struct dkv_scan *scan);
+int redis_scan_reverse(struct dkv_reader *base, struct dkv_scan *scan);
 
 /* snapshot.c */
 int redis_snapshot_open(struct dkv_store *base, struct dkv_snapshot **snapshot_out);

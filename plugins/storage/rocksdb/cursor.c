@@ -8,7 +8,12 @@
 
 enum { SKIPS_IN_MEMORY_MAX = 256 };
 
-/* No stored key lies between a longer one and its first KEY_MAX bytes. */
+static struct dkv_slice from_of(const struct cursor *cursor)
+{
+    return (struct dkv_slice){cursor->from, cursor->from_len};
+}
+
+/* No stored key lies between a longer one and its first KEY_MAX bytes with a zero byte. */
 static void move_after(struct cursor *cursor, struct dkv_slice key)
 {
     size_t len = MIN(key.len, (size_t)KEY_MAX);
@@ -16,24 +21,36 @@ static void move_after(struct cursor *cursor, struct dkv_slice key)
     if (len != 0)
         memcpy(cursor->from, key.data, len);
     cursor->from[len] = '\0';
-    cursor->from_len = len + 1;
+    cursor->from_len = cursor->is_reverse && len == key.len ? len : len + 1;
 }
 
 /* Without the bound, an iterator would walk through the tombstones behind the prefix. */
-static void end_after_prefix(struct cursor *cursor, struct dkv_slice prefix)
+static void begin_forward(struct cursor *cursor, struct dkv_slice prefix, struct dkv_slice after)
 {
-    const unsigned char *bytes = prefix.data;
-    size_t len = prefix.len;
+    struct dkv_slice until = key_after_prefix(prefix, cursor->until);
 
-    while (len > 0 && bytes[len - 1] == UCHAR_MAX)
-        len--;
-    if (len == 0)
+    if (key_compare(after, prefix) < 0) {
+        memcpy(cursor->from, prefix.data, prefix.len);
+        cursor->from_len = prefix.len;
+    } else {
+        /* Without any bound, this skips the state record under the empty key. */
+        move_after(cursor, after);
+    }
+    if (until.len == 0)
         return;
-    memcpy(cursor->until, bytes, len);
-    cursor->until[len - 1] = (char)(bytes[len - 1] + 1);
-    rocksdb_readoptions_set_iterate_upper_bound(cursor->options, cursor->until, len);
-    cursor->is_at_end = key_compare((struct dkv_slice){cursor->from, cursor->from_len},
-                                    (struct dkv_slice){cursor->until, len}) >= 0;
+    rocksdb_readoptions_set_iterate_upper_bound(cursor->options, until.data, until.len);
+    cursor->is_at_end = key_compare(from_of(cursor), until) >= 0;
+}
+
+static void begin_reverse(struct cursor *cursor, struct dkv_slice prefix, struct dkv_slice after)
+{
+    /* The state record lies under the empty key. */
+    struct dkv_slice lowest = prefix.len > 0 ? prefix : (struct dkv_slice){"", 1};
+
+    move_after(cursor, key_above_scan(prefix, after, cursor->until));
+    memcpy(cursor->until, lowest.data, lowest.len);
+    rocksdb_readoptions_set_iterate_lower_bound(cursor->options, cursor->until, lowest.len);
+    cursor->is_at_end = cursor->from_len > 0 && key_compare(from_of(cursor), lowest) <= 0;
 }
 
 static void release_snapshots(const struct cursor *cursor)
@@ -62,22 +79,15 @@ static void take_snapshots(struct cursor *cursor)
 }
 
 void cursor_open(struct cursor *cursor, struct store *store, struct dkv_slice prefix,
-                 struct dkv_slice after)
+                 struct dkv_slice after, bool is_reverse)
 {
     cursor->database = store_acquire(store);
     take_snapshots(cursor);
     cursor->options = database_read_options(TIER_ALL);
+    cursor->is_reverse = is_reverse;
     cursor->is_at_end = prefix.len > KEY_MAX;
-    if (cursor->is_at_end)
-        return;
-    if (key_compare(after, prefix) < 0) {
-        memcpy(cursor->from, prefix.data, prefix.len);
-        cursor->from_len = prefix.len;
-    } else {
-        /* Without any bound, this skips the state record under the empty key. */
-        move_after(cursor, after);
-    }
-    end_after_prefix(cursor, prefix);
+    if (!cursor->is_at_end)
+        (is_reverse ? begin_reverse : begin_forward)(cursor, prefix, after);
 }
 
 void cursor_close(struct cursor *cursor)
@@ -108,9 +118,9 @@ static void look(struct source *source, char **error_out)
         rocksdb_iter_get_error(source->iterator, error_out);
 }
 
-static void advance(struct source *source, char **error_out)
+static void advance(const struct cursor *cursor, struct source *source, char **error_out)
 {
-    rocksdb_iter_next(source->iterator);
+    (cursor->is_reverse ? rocksdb_iter_prev : rocksdb_iter_next)(source->iterator);
     look(source, error_out);
 }
 
@@ -121,9 +131,29 @@ static struct source seek(const struct cursor *cursor, const struct database *da
 
     rocksdb_readoptions_set_snapshot(cursor->options, snapshot);
     source.iterator = rocksdb_create_iterator(database->db, cursor->options);
-    rocksdb_iter_seek(source.iterator, cursor->from, cursor->from_len);
+    if (cursor->is_reverse)
+        rocksdb_iter_seek_to_last(source.iterator);
+    else
+        rocksdb_iter_seek(source.iterator, cursor->from, cursor->from_len);
     look(&source, error_out);
     return source;
+}
+
+static bool comes_before(const struct cursor *cursor, struct dkv_slice a, struct dkv_slice b)
+{
+    return (cursor->is_reverse ? key_compare(b, a) : key_compare(a, b)) < 0;
+}
+
+/* In reverse the position becomes the upper bound, as a copy, because it moves during the walk. */
+static void prepare_walk(struct cursor *cursor, enum tier tier)
+{
+    rocksdb_readoptions_set_read_tier(cursor->options, (int)tier);
+    rocksdb_readoptions_set_max_skippable_internal_keys(
+        cursor->options, tier == TIER_MEMORY ? SKIPS_IN_MEMORY_MAX : 0);
+    if (!cursor->is_reverse || cursor->from_len == 0)
+        return;
+    memcpy(cursor->above, cursor->from, cursor->from_len);
+    rocksdb_readoptions_set_iterate_upper_bound(cursor->options, cursor->above, cursor->from_len);
 }
 
 int cursor_walk(struct cursor *cursor, enum tier tier, cursor_visit *visit, void *ctx)
@@ -135,15 +165,13 @@ int cursor_walk(struct cursor *cursor, enum tier tier, cursor_visit *visit, void
 
     if (cursor->is_at_end)
         return DKV_OK;
-    rocksdb_readoptions_set_read_tier(cursor->options, (int)tier);
-    rocksdb_readoptions_set_max_skippable_internal_keys(
-        cursor->options, tier == TIER_MEMORY ? SKIPS_IN_MEMORY_MAX : 0);
+    prepare_walk(cursor, tier);
     stored = seek(cursor, cursor->database, cursor->snapshot, &text);
     if (cursor->overlay != NULL)
         newer = seek(cursor, cursor->overlay, cursor->overlay_snapshot, &text);
     while (text == NULL && (stored.is_valid || newer.is_valid)) {
         bool is_newer =
-            newer.is_valid && !(stored.is_valid && key_compare(stored.key, newer.key) < 0);
+            newer.is_valid && !(stored.is_valid && comes_before(cursor, stored.key, newer.key));
         struct source *next = is_newer ? &newer : &stored;
         struct dkv_slice value;
 
@@ -155,9 +183,9 @@ int cursor_walk(struct cursor *cursor, enum tier tier, cursor_visit *visit, void
         } else if (tier == TIER_MEMORY && ++skips == SKIPS_IN_MEMORY_MAX) {
             break;
         }
-        if (is_newer && stored.is_valid && key_compare(newer.key, stored.key) >= 0)
-            advance(&stored, &text);
-        advance(next, &text);
+        if (is_newer && stored.is_valid && !comes_before(cursor, newer.key, stored.key))
+            advance(cursor, &stored, &text);
+        advance(cursor, next, &text);
     }
     cursor->is_at_end = text == NULL && !stored.is_valid && !newer.is_valid;
     rocksdb_iter_destroy(stored.iterator);

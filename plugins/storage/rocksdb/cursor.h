@@ -10,10 +10,13 @@ struct cursor {
     struct database *overlay; /* NULL: the database had none */
     const rocksdb_snapshot_t *snapshot, *overlay_snapshot;
     rocksdb_readoptions_t *options;
-    bool is_at_end;
+    bool is_reverse, is_at_end;
     size_t from_len;
-    char from[KEY_MAX + 1]; /* the lowest key that is still to come */
-    char until[KEY_MAX];
+    /* The keys that are still to come are not less than this one.  In reverse they are less, unless
+     * it is empty. */
+    char from[KEY_MAX + 1];
+    char until[KEY_MAX];     /* the iterator's bound at the far end */
+    char above[KEY_MAX + 1]; /* in reverse, its bound at the near end */
 };
 
 /* Borrows key and value. False ends the walk after this record. */
@@ -21,7 +24,7 @@ typedef bool cursor_visit(void *ctx, struct dkv_slice key, struct dkv_slice valu
 
 /* The bounds are those of struct dkv_scan. */
 void cursor_open(struct cursor *cursor, struct store *store, struct dkv_slice prefix,
-                 struct dkv_slice after);
+                 struct dkv_slice after, bool is_reverse);
 void cursor_close(struct cursor *cursor);
 /* Later walks leave the cache as it is. */
 void cursor_spare_cache(struct cursor *cursor);

@@ -130,7 +130,8 @@ static void scan_release(struct job *job)
     free(s);
 }
 
-static int scan_run(struct reader *reader, struct dkv_scan *scan, size_t value_len_max)
+static int scan_run(struct reader *reader, struct dkv_scan *scan, size_t value_len_max,
+                    bool is_reverse)
 {
     static const struct job_kind kind = {scan_work, scan_deliver, scan_release};
     struct store *store = store_of(reader->base.store);
@@ -148,7 +149,7 @@ static int scan_run(struct reader *reader, struct dkv_scan *scan, size_t value_l
     s->call_ends_ms = s->host->now_ms(s->host->ctx) + CALL_MS_MAX;
     s->value_len_max = value_len_max;
     s->piece = (struct piece){.read_bytes_max = PIECE_BYTES_MIN};
-    cursor_open(&s->cursor, store, scan->prefix, scan->after);
+    cursor_open(&s->cursor, store, scan->prefix, scan->after, is_reverse);
 
     status = cursor_walk(&s->cursor, TIER_MEMORY, emit_record, s);
     if (status != DKV_OK || is_complete(s)) {
@@ -161,10 +162,20 @@ static int scan_run(struct reader *reader, struct dkv_scan *scan, size_t value_l
 
 int reader_scan(struct dkv_reader *base, struct dkv_scan *scan)
 {
-    return scan_run((struct reader *)base, scan, SIZE_MAX);
+    return scan_run((struct reader *)base, scan, SIZE_MAX, false);
 }
 
 int reader_scan_keys(struct dkv_reader *base, struct dkv_scan *scan)
 {
-    return scan_run((struct reader *)base, scan, DKV_VALUE_HEAD_BYTES);
+    return scan_run((struct reader *)base, scan, DKV_VALUE_HEAD_BYTES, false);
+}
+
+int reader_scan_reverse(struct dkv_reader *base, struct dkv_scan *scan)
+{
+    return scan_run((struct reader *)base, scan, SIZE_MAX, true);
+}
+
+int reader_scan_keys_reverse(struct dkv_reader *base, struct dkv_scan *scan)
+{
+    return scan_run((struct reader *)base, scan, DKV_VALUE_HEAD_BYTES, true);
 }

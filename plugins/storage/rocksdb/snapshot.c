@@ -22,7 +22,8 @@ int snapshot_open(struct dkv_store *base, struct dkv_snapshot **snapshot_out)
     snapshot = calloc(1, sizeof(*snapshot));
     if (snapshot == NULL)
         return DKV_ENOMEM;
-    cursor_open(&snapshot->cursor, store_of(base), (struct dkv_slice){0}, (struct dkv_slice){0});
+    cursor_open(&snapshot->cursor, store_of(base), (struct dkv_slice){0}, (struct dkv_slice){0},
+                false);
     cursor_spare_cache(&snapshot->cursor);
     snapshot->base.store = base;
     snapshot->base.index = atomic_load(&snapshot->cursor.database->applied);

@@ -85,6 +85,8 @@ void maintenance_stop(struct store *store);
 int reader_get(struct dkv_reader *base, struct dkv_get *get);
 int reader_scan(struct dkv_reader *base, struct dkv_scan *scan);
 int reader_scan_keys(struct dkv_reader *base, struct dkv_scan *scan);
+int reader_scan_reverse(struct dkv_reader *base, struct dkv_scan *scan);
+int reader_scan_keys_reverse(struct dkv_reader *base, struct dkv_scan *scan);
 
 /* write.c */
 int store_apply(struct dkv_store *base, struct dkv_apply *apply);

@@ -206,6 +206,16 @@ static unsigned check_scan(struct db *db, const struct model *model)
     return expect_right_or_corrupt(status, &got, model, "a scan");
 }
 
+static unsigned check_scan_reverse(struct db *db, const struct model *model)
+{
+    struct model got = {.index = 0};
+    int status = read_scan_reverse(db->reader, db->home, &(struct scan_range){.limit = 0}, false,
+                                   collect, &got);
+
+    return status == DKV_ENOTSUP ? 0
+                                 : expect_right_or_corrupt(status, &got, model, "a reverse scan");
+}
+
 static unsigned check_scan_keys(struct db *db, const struct model *model)
 {
     struct model got = {.index = 0}, completed = {.index = 0};
@@ -243,6 +253,8 @@ static unsigned check_reads(struct db *db, const struct model *model)
 
     if ((suite.caps & DKV_CAP_SCAN) != 0)
         reports += check_scan_keys(db, model);
+    if ((suite.caps & DKV_CAP_ORDERED) != 0 && db->store->ops->scan_reverse != NULL)
+        reports += check_scan_reverse(db, model);
     reports += check_gets(db, model);
     if ((suite.caps & DKV_CAP_SCAN) != 0)
         reports += check_scan(db, model);

@@ -72,6 +72,10 @@ static void expect_reads(struct db *db, const struct model *model, struct rng *r
 
         db_expect_pair(db, range.after, pair != NULL ? &pair->value : NULL);
         range.prefix = i % 2 == 0 ? random_key(db, rng, bytes[1]) : slice_of("");
+        if (i % 4 == 1 && model->count > 0)
+            range.after = model->pairs[rng_below(rng, model->count)].key;
+        else if (i % 4 == 2)
+            range.after.len = range.limit = 0;
         if ((db->store->caps & DKV_CAP_ORDERED) != 0)
             db_expect_range(db, model, &range, 0);
     }

@@ -5,11 +5,16 @@
 #include "base/rng.h"
 #include "db.h"
 
-enum scan_kind { SCAN_VALUES, SCAN_KEYS, SCAN_SIZES };
+enum scan_kind { SCAN_VALUES, SCAN_KEYS, SCAN_SIZES, SCAN_REVERSE, SCAN_KEYS_REVERSE };
+
+static bool is_reverse(enum scan_kind kind)
+{
+    return kind == SCAN_REVERSE || kind == SCAN_KEYS_REVERSE;
+}
 
 struct walk {
     const struct model *model;
-    size_t next, end; /* the pair that must come, and the one after the last */
+    size_t next; /* the pair that must come */
     bool is_ordered;
     enum scan_kind kind;
     unsigned char *seen;
@@ -28,7 +33,7 @@ static int step(void *ctx, struct dkv_slice key, struct dkv_slice value)
     if (walk->kind == SCAN_SIZES)
         CHECK(slice_compare(
                   value, (struct dkv_slice){&(uint64_t){pair->value.len}, sizeof(uint64_t)}) == 0);
-    else if (walk->kind == SCAN_KEYS)
+    else if (walk->kind == SCAN_KEYS || walk->kind == SCAN_KEYS_REVERSE)
         CHECK(slice_is_head_of(value, pair->value));
     else
         CHECK(slice_compare(pair->value, value) == 0);
@@ -37,7 +42,7 @@ static int step(void *ctx, struct dkv_slice key, struct dkv_slice value)
                    walk->next);
     CHECK(walk->seen[at] == 0);
     walk->seen[at] = 1;
-    walk->next++;
+    walk->next = is_reverse(walk->kind) ? walk->next - 1 : walk->next + 1;
     return ++walk->count == walk->stop_after;
 }
 
@@ -47,31 +52,48 @@ static bool has_prefix(struct dkv_slice key, struct dkv_slice prefix)
            slice_compare((struct dkv_slice){key.data, prefix.len}, prefix) == 0;
 }
 
+/* Finds the pairs of the range, and returns their number. */
+static uint64_t find_range(const struct model *model, const struct scan_range *range,
+                           bool is_backward, size_t *start_out)
+{
+    size_t low = range->prefix.len != 0 ? model_seek(model, range->prefix) : 0, high;
+
+    while (!is_backward && range->after.len != 0 && low < model->count &&
+           slice_compare(model->pairs[low].key, range->after) <= 0)
+        low++;
+    for (high = low; high < model->count; high++) {
+        struct dkv_slice key = model->pairs[high].key;
+
+        if (!has_prefix(key, range->prefix) ||
+            (is_backward && range->after.len != 0 && slice_compare(key, range->after) >= 0))
+            break;
+    }
+    *start_out = is_backward ? high - 1 : low;
+    return high - low;
+}
+
 static void expect_range(struct db *db, const struct model *model, const struct scan_range *range,
                          uint64_t stop, enum scan_kind kind)
 {
-    static const char *const names[] = {"scan", "scan_keys", "scan_sizes"};
+    static const char *const names[] = {"scan", "scan_keys", "scan_sizes", "scan_reverse",
+                                        "scan_keys_reverse"};
     struct walk walk = {.model = model,
                         .is_ordered = (db->store->caps & DKV_CAP_ORDERED) != 0,
                         .kind = kind,
                         .stop_after = stop};
-    uint64_t count = 0, most = range->limit;
+    uint64_t count = find_range(model, range, is_reverse(kind), &walk.next), most = range->limit;
 
     walk.seen = calloc(model->count + 1, 1);
-    if (range->prefix.len != 0)
-        walk.next = model_seek(model, range->prefix);
-    while (range->after.len != 0 && walk.next < model->count &&
-           slice_compare(model->pairs[walk.next].key, range->after) <= 0)
-        walk.next++;
-    for (size_t i = walk.next; i < model->count && has_prefix(model->pairs[i].key, range->prefix);
-         i++)
-        count++;
     if (stop != 0 && (most == 0 || stop < most))
         most = stop;
     if (most != 0 && most < count)
         count = most;
     suite_trail(names[kind]);
-    if (kind == SCAN_SIZES)
+    if (is_reverse(kind))
+        CHECK_STATUS(
+            read_scan_reverse(db->reader, db->home, range, kind == SCAN_KEYS_REVERSE, step, &walk),
+            DKV_OK);
+    else if (kind == SCAN_SIZES)
         CHECK_STATUS(read_scan_sizes(db->reader, db->home, range, step, &walk), DKV_OK);
     else if (kind == SCAN_KEYS)
         CHECK_STATUS(read_scan_keys(db->reader, db->home, range, step, &walk), DKV_OK);
@@ -79,6 +101,14 @@ static void expect_range(struct db *db, const struct model *model, const struct 
         CHECK_STATUS(read_scan(db->reader, db->home, range, step, &walk), DKV_OK);
     CHECK_EQ(walk.count, count);
     free(walk.seen);
+}
+
+static void expect_reverse(struct db *db, const struct model *model, const struct scan_range *range,
+                           uint64_t stop)
+{
+    expect_range(db, model, range, stop, SCAN_REVERSE);
+    if (db->store->ops->scan_keys_reverse != NULL)
+        expect_range(db, model, range, stop, SCAN_KEYS_REVERSE);
 }
 
 void db_expect_range(struct db *db, const struct model *model, const struct scan_range *range,
@@ -89,6 +119,8 @@ void db_expect_range(struct db *db, const struct model *model, const struct scan
         expect_range(db, model, range, stop, SCAN_KEYS);
     if (db->store->ops->scan_sizes != NULL)
         expect_range(db, model, range, stop, SCAN_SIZES);
+    if (read_can_reverse(db->reader, db->home))
+        expect_reverse(db, model, range, stop);
 }
 
 static void full_scan(void)
@@ -184,6 +216,51 @@ static void keys_only(void)
     db_close(&db);
 }
 
+/* Bounds at a key or just before or behind it, which may or may not exist, in a part of that key. */
+static void reverse_ranges(struct db *db, const struct model *model, struct rng *rng)
+{
+    unsigned char bytes[MODEL_KEY_MAX + 1];
+
+    expect_reverse(db, model, &(struct scan_range){.limit = 0}, 0);
+    for (uint64_t i = 0; i < suite_amount(60); i++) {
+        struct dkv_slice key = workload_key((unsigned)rng_below(rng, WORKLOAD_KEYS), bytes);
+        struct scan_range range = {.prefix = {bytes, rng_below(rng, key.len + 1)},
+                                   .limit = rng_below(rng, 20)};
+
+        bytes[key.len] = 0;
+        if (rng_below(rng, 4) != 0)
+            range.after = (struct dkv_slice){bytes, key.len - 1 + rng_below(rng, 3)};
+        expect_reverse(db, model, &range, rng_below(rng, 8));
+    }
+}
+
+/* Keys lie in a write buffer, in the files, or in both. */
+static void reverse(void)
+{
+    struct model model = {.index = 0};
+    struct rng rng;
+    struct db db;
+
+    rng_init(&rng, suite.seed);
+    db_open(&db);
+    if (!read_can_reverse(db.reader, db.home))
+        suite_skip("the plugin has no scan_reverse()");
+    for (uint64_t index = 0; index <= 180; index += 60) {
+        db_run(&db, &model, suite.seed, index);
+        reverse_ranges(&db, &model, &rng);
+        if ((suite.caps & DKV_CAP_DURABLE) == 0)
+            continue;
+        db_reopen_synced(&db);
+        reverse_ranges(&db, &model, &rng);
+    }
+    model_clear(&model);
+    workload_advance(&model, suite.seed + 1, 60);
+    db_restore(&db, &model);
+    reverse_ranges(&db, &model, &rng);
+    model_clear(&model);
+    db_close(&db);
+}
+
 enum { PAGED_KEYS = 700 };
 
 struct page {
@@ -265,5 +342,7 @@ const struct suite_case scan_cases[] = {
      DKV_CAP_SCAN | DKV_CAP_ORDERED},
     {19, "a scan of keys gives the head of each value, also after a restart and a restore",
      keys_only, DKV_CAP_SCAN},
+    {73, "a reverse scan gives what the model gives, also after a restart and a restore", reverse,
+     DKV_CAP_SCAN | DKV_CAP_ORDERED},
     {0, NULL, NULL, 0},
 };

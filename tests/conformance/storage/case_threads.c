@@ -183,7 +183,10 @@ static void turn_atomic(struct stage *stage, struct dkv_reader *reader, struct e
         struct scan_range range = {.prefix = slice_of("group-")};
         struct group_seen seen = {.count = 0};
 
-        if (rng_below(rng, 2) == 0)
+        if (rng_below(rng, 4) == 0 && read_can_reverse(reader, base))
+            CHECK_STATUS(read_scan_reverse(reader, base, &range, false, take_member, &seen),
+                         DKV_OK);
+        else if (rng_below(rng, 2) == 0)
             CHECK_STATUS(read_scan_keys(reader, base, &range, take_member, &seen), DKV_OK);
         else
             CHECK_STATUS(read_scan(reader, base, &range, take_member, &seen), DKV_OK);

@@ -315,6 +315,25 @@ int read_scan_keys(struct dkv_reader *reader, struct event_base *base,
                      visit, ctx);
 }
 
+int read_scan_reverse(struct dkv_reader *reader, struct event_base *base,
+                      const struct scan_range *range, bool keys_only,
+                      int (*visit)(void *, struct dkv_slice, struct dkv_slice), void *ctx)
+{
+    const struct dkv_storage_ops *ops = reader->store->ops;
+    bool has_heads = keys_only && ops->scan_keys_reverse != NULL;
+
+    return scan_with(has_heads ? ops->scan_keys_reverse : ops->scan_reverse, reader, base, range,
+                     visit, ctx);
+}
+
+bool read_can_reverse(struct dkv_reader *reader, struct event_base *base)
+{
+    return reader->store->ops->scan_reverse != NULL &&
+           (reader->store->caps & DKV_CAP_ORDERED) != 0 &&
+           read_scan_reverse(reader, base, &(struct scan_range){.limit = 1}, true, NULL, NULL) !=
+               DKV_ENOTSUP;
+}
+
 struct expected {
     struct dkv_slice key;
     const struct dkv_slice *value;

@@ -94,6 +94,12 @@ int read_scan_sizes(struct dkv_reader *reader, struct event_base *base,
 int read_scan_keys(struct dkv_reader *reader, struct event_base *base,
                    const struct scan_range *range,
                    int (*visit)(void *, struct dkv_slice, struct dkv_slice), void *ctx);
+/* Whether the store has scan_reverse(), and does not refuse it. */
+bool read_can_reverse(struct dkv_reader *reader, struct event_base *base);
+/* With `keys_only` it takes scan_keys_reverse(), if the store has that. */
+int read_scan_reverse(struct dkv_reader *reader, struct event_base *base,
+                      const struct scan_range *range, bool keys_only,
+                      int (*visit)(void *, struct dkv_slice, struct dkv_slice), void *ctx);
 
 /* value NULL: the key must be absent. */
 void db_expect(struct db *db, const char *key, const char *value);

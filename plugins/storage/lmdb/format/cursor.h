@@ -47,6 +47,9 @@ bool cursor_seek(struct cursor *cursor, struct dkv_slice key, bool *is_found_out
 /* The same from a verified position at or before `key`; keeps the pages that both paths share. */
 bool cursor_seek_forward(struct cursor *cursor, struct dkv_slice key, bool *is_found_out);
 
+/* Goes behind the last row, and verifies the path. */
+bool cursor_seek_end(struct cursor *cursor);
+
 /* Starts to read what the key's node in the page at `depth` points to.  It leaves no position. */
 bool cursor_announce(struct cursor *cursor, struct dkv_slice key, unsigned depth);
 
@@ -62,6 +65,9 @@ bool cursor_verify_gap(struct cursor *cursor, struct dkv_slice key, struct row *
 
 /* The row at the position, or the first one after it; nothing of it is verified but its place. */
 bool cursor_row(struct cursor *cursor, struct row *row_out);
+
+/* Goes back to the row before the position, and gives it in the same way. */
+bool cursor_previous(struct cursor *cursor, struct row *row_out);
 
 /* Verifies the key, and the first DKV_VALUE_HEAD_BYTES of the value. */
 bool row_verify_key(const struct view *view, struct row *row);
