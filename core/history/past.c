@@ -14,8 +14,8 @@ struct history_past {
     struct history_keys keys;
     uint64_t revision;
     struct timeline timeline;
-    /* Spans at the same key form a group, led by the one with the earliest change.  The groups are in
-     * descending order.  Spans mostly have the same keys, so this compares far less than a heap. */
+    /* Spans at the same key form a group, led by the one with the earliest change.  The next group is
+     * the last.  Spans mostly have the same keys, so this compares far less than a heap. */
     struct span **groups;
     size_t count;
 };
@@ -25,9 +25,17 @@ static struct span *first_group(const struct history_past *past)
     return past->groups[past->count - 1];
 }
 
+/* Compares keys in the order of the visit. */
+static int compare(const struct history_past *past, struct dkv_slice a, struct dkv_slice b)
+{
+    return past->keys.is_reverse ? kv_key_compare(b, a) : kv_key_compare(a, b);
+}
+
 static bool is_beyond_keys(const struct history_past *past, const struct span *span)
 {
-    return kv_key_compare(span->entry.key, past->keys.last) > 0;
+    const struct history_keys *keys = &past->keys;
+
+    return compare(past, span->entry.key, keys->is_reverse ? keys->first : keys->last) > 0;
 }
 
 static void join_group(struct span **group, struct span *span)
@@ -45,7 +53,7 @@ static void insert(struct history_past *past, struct span *span)
 
     while (low < high) {
         size_t middle = high == past->count ? high - 1 : low + (high - low) / 2;
-        int order = kv_key_compare(span->entry.key, past->groups[middle]->entry.key);
+        int order = compare(past, span->entry.key, past->groups[middle]->entry.key);
 
         if (order == 0) {
             join_group(&past->groups[middle], span);
@@ -74,6 +82,35 @@ static bool skip_older(const struct history_past *past, struct span *span)
     return true;
 }
 
+/* The same in reverse, from the newest change of a key. */
+static bool skip_older_back(const struct history_past *past, struct span *span)
+{
+    while (span->entry.revision <= past->revision) {
+        if (is_beyond_keys(past, span) || !span_skip_back(span))
+            return false;
+    }
+    return span_rewind(span, past->revision);
+}
+
+/* Both move to a key's first change after the revision.  False: the span has no more for the keys. */
+static bool find_first_key(const struct history_past *past, struct span *span)
+{
+    const struct history_keys *keys = &past->keys;
+
+    if (keys->is_reverse)
+        return span_seek_back(span, keys->last, keys->skips_start ? 0 : UINT64_MAX) &&
+               skip_older_back(past, span);
+    return span_seek(span, keys->first, keys->skips_start ? UINT64_MAX : past->revision) &&
+           skip_older(past, span);
+}
+
+static bool find_next_key(const struct history_past *past, struct span *span)
+{
+    if (past->keys.is_reverse)
+        return span_skip_back(span) && skip_older_back(past, span);
+    return span_skip(span, UINT64_MAX) && skip_older(past, span);
+}
+
 static bool is_one_key(const struct history_keys *keys)
 {
     return kv_key_compare(keys->first, keys->last) == 0;
@@ -93,8 +130,7 @@ static struct history_past *past_new(struct history *history, struct history_rea
     for (size_t i = 0; i < t->count && !(past->count > 0 && is_one_key(keys)); i++) {
         struct span *span = &t->spans[i];
 
-        if (span_seek(span, keys->first, keys->skips_first ? UINT64_MAX : revision) &&
-            skip_older(past, span))
+        if (find_first_key(past, span))
             insert(past, span);
     }
     return past;
@@ -111,7 +147,7 @@ static void pass_key(struct history_past *past)
     for (; span != NULL; span = next) {
         next = span->next;
         past->timeline.work += MERGE_WORK;
-        if (span_skip(span, UINT64_MAX) && skip_older(past, span))
+        if (find_next_key(past, span))
             insert(past, span);
     }
 }

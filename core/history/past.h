@@ -23,13 +23,14 @@ bool history_build_indexes(struct history *history, uint64_t revision, uint64_t 
 /* The keys from `first` to `last`, both included.  The slices are borrowed until the past is closed. */
 struct history_keys {
     struct dkv_slice first, last;
-    bool skips_first;
+    bool is_reverse;  /* They are visited from `last` to `first`. */
+    bool skips_start; /* The key at which the visit begins is left out. */
 };
 
 /* DKV_OK, HISTORY_ECOMPACTED or HISTORY_EREPLACED.  Close it before the thread does anything else. */
 int history_past_open(struct history *history, uint64_t revision, uint64_t epoch,
                       const struct history_keys *keys, struct history_past **past_out);
-/* Gives the first change after the revision of the next key that has one, in the order of the keys;
+/* Gives the first change after the revision of the next key that has one, in the order of the visit;
  * false at the end.  The change is borrowed until the past is closed. */
 bool history_past_next(struct history_past *past, struct kv_change *change_out);
 /* What it has cost so far, in the unit of base/budget.h. */

@@ -27,7 +27,7 @@ struct history_undo {
     size_t limit; /* of keys that existed at the revision; at least 1 */
     enum history_detail detail;
 
-    struct buf changes; /* of struct kv_change, without new records, in the order of their keys */
+    struct buf changes; /* of struct kv_change, without new records, in the order of the visit */
     bool is_cut;        /* Keys after the last of them were not looked at. */
     struct kv_arena arena;
 };

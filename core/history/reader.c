@@ -307,6 +307,26 @@ int history_cursor_seek(struct history_cursor *cursor, struct dkv_slice key, uin
     return current_entry(cursor, entry_out);
 }
 
+int history_cursor_seek_back(struct history_cursor *cursor, struct dkv_slice key, uint64_t through,
+                             struct history_entry *entry_out)
+{
+    int status = history_cursor_seek(cursor, key, through, entry_out);
+    size_t number = cursor->page_number;
+
+    if (status != DKV_OK && status != DKV_ENOENT)
+        return status;
+    if (status == DKV_ENOENT)
+        number = atomic_load(&cursor->file->directory)->pages.count;
+    if (status == DKV_ENOENT || cursor->row == 0) {
+        status = number > 0 ? load_page(cursor, number - 1) : DKV_ENOENT;
+        if (status != DKV_OK)
+            return status;
+        cursor->row = cursor->page.count;
+    }
+    cursor->row--;
+    return current_entry(cursor, entry_out);
+}
+
 int history_cursor_next_key(struct history_cursor *cursor, struct history_entry *entry_out)
 {
     struct dkv_slice key = history_table_row(&cursor->page, cursor->row).key;

@@ -44,6 +44,10 @@ void history_cursor_free(struct history_cursor **cursor);
  * A seek within the current page reads nothing.  DKV_OK, or DKV_ENOENT at the end. */
 int history_cursor_seek(struct history_cursor *cursor, struct dkv_slice key, uint64_t after,
                         struct history_entry *entry_out);
+/* Moves to the change before the one that history_cursor_seek finds: the key's last one up to a
+ * revision, or else the last change of the previous key.  DKV_OK, or DKV_ENOENT at the beginning. */
+int history_cursor_seek_back(struct history_cursor *cursor, struct dkv_slice key, uint64_t through,
+                             struct history_entry *entry_out);
 /* Only after DKV_OK. */
 int history_cursor_next(struct history_cursor *cursor, struct history_entry *entry_out);
 /* As history_cursor_next, but passes the other changes of the same key. */

@@ -91,6 +91,31 @@ static bool skip_in_segment(struct span *span, struct dkv_slice key, uint64_t af
     return low == high ? high < count : seek_in_segment(span, low, high, key, after);
 }
 
+/* The same backwards, to the first change of the entry's key after a revision. */
+static bool rewind_in_segment(struct span *span, uint64_t after)
+{
+    struct dkv_slice key = span->entry.key;
+    size_t high = span->position;
+
+    if (high >= 2)
+        prefetch(span, high - 2);
+    for (size_t step = 1; high > 0; step *= 2) {
+        size_t probe = high > step ? high - step : 0;
+
+        if (move_in_segment(span, probe) && is_before(&span->entry, key, after))
+            return seek_in_segment(span, probe + 1, high, key, after);
+        span->timeline->work += BUDGET_VISIT;
+        high = probe;
+    }
+    return move_in_segment(span, 0);
+}
+
+static bool step_back_in_segment(struct span *span)
+{
+    span->timeline->work += BUDGET_VISIT;
+    return span->position > 0 && move_in_segment(span, span->position - 1);
+}
+
 /* --- spans --- */
 
 static bool note_status(struct timeline *t, int status)
@@ -135,6 +160,37 @@ bool span_next(struct span *span)
     if (span->file == NULL)
         return move_in_segment(span, span->position + 1);
     return note_status(span->timeline, history_cursor_next(span->cursor, &span->entry));
+}
+
+bool span_seek_back(struct span *span, struct dkv_slice key, uint64_t through)
+{
+    struct timeline *t = span->timeline;
+
+    if (span->file == NULL) {
+        (void)span_seek(span, key, through);
+        return step_back_in_segment(span);
+    }
+    if (span->cursor == NULL)
+        span->cursor = history_cursor_new(t->reader, span->file);
+    t->work += PAGE_WORK;
+    return note_status(t, history_cursor_seek_back(span->cursor, key, through, &span->entry));
+}
+
+bool span_skip_back(struct span *span)
+{
+    if (span->file == NULL)
+        return rewind_in_segment(span, 0) && step_back_in_segment(span);
+    return note_status(span->timeline,
+                       history_cursor_seek_back(span->cursor, span->entry.key, 0, &span->entry));
+}
+
+bool span_rewind(struct span *span, uint64_t after)
+{
+    dkv_assert(span->entry.revision > after);
+    if (span->file == NULL)
+        return rewind_in_segment(span, after);
+    return note_status(span->timeline,
+                       history_cursor_seek(span->cursor, span->entry.key, after, &span->entry));
 }
 
 bool span_read(struct span *span, uint64_t place, struct kv_change *change_out)

@@ -48,6 +48,12 @@ struct span *timeline_find(struct timeline *t, struct dkv_slice key, uint64_t af
 bool span_seek(struct span *span, struct dkv_slice key, uint64_t after);
 bool span_skip(struct span *span, uint64_t after); /* a seek forward, with the entry's key */
 bool span_next(struct span *span);
+/* This one moves as history_cursor_seek_back does.  The next goes to the newest change of the previous
+ * key.  Both give false at the beginning. */
+bool span_seek_back(struct span *span, struct dkv_slice key, uint64_t through);
+bool span_skip_back(struct span *span);
+/* Moves back to the key's first change after a revision, which must be older than the entry. */
+bool span_rewind(struct span *span, uint64_t after);
 /* A file's change is borrowed until the next read, and a segment's until the timeline is closed. */
 bool span_read(struct span *span, uint64_t place, struct kv_change *change_out);
 

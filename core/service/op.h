@@ -17,6 +17,7 @@
 #include "base/status.h"
 #include "history/history.h"
 #include "kv/lease.h"
+#include "kv/txn.h"
 #include "service/service.h"
 
 struct access_token;
@@ -146,12 +147,12 @@ struct service_op {
     bool is_free;                      /* The request needs no authentication. */
     const struct access_token *caller; /* valid as long as the guard has `caller_version` */
     uint64_t caller_version;
-    int64_t caller_expires_s;   /* of its token or JWT; 0: never */
-    bool tokens_changed;        /* since admission; each operation then checks its keys again */
-    uint64_t tokens_revision;   /* of the table in which the caller was found; 0: in none */
-    unsigned rights;            /* those that were checked */
-    struct dkv_slice seen_keys; /* the key or prefix for which read or list was checked */
-    int refusal;                /* that is being confirmed */
+    int64_t caller_expires_s;  /* of its token or JWT; 0: never */
+    bool tokens_changed;       /* since admission; each operation then checks its keys again */
+    uint64_t tokens_revision;  /* of the table in which the caller was found; 0: in none */
+    unsigned rights;           /* those that were checked */
+    struct kv_range seen_keys; /* those for which read or list was checked */
+    int refusal;               /* that is being confirmed */
     service_done_fn *confirmed;
 
     struct request_write write;

@@ -1,8 +1,8 @@
-/* GET /kv/?count=1&prefix=&revision=: how many keys there are, and the revision of the newest.
- * undo=1 adds whether their delete could be undone. */
+/* GET /kv/?count=1&prefix=&from=&to=&revision=: how many keys there are, and the revision of the
+ * newest.  undo=1 adds whether their delete could be undone. */
 #include "api/rest/routes.h"
 
-#include "api/rest/auth.h"
+#include "api/native/list.h"
 #include "api/rest/params.h"
 #include "api/rest/reply.h"
 #include "service/keys.h"
@@ -42,11 +42,10 @@ static void count_keys(struct call *call)
 
 void route_count(struct call *call)
 {
-    static const char *const parameters[] = {"count", "prefix", "consistency", "revision",
-                                             "time",  "undo",   NULL};
+    static const char *const parameters[] = {"count", "prefix", "consistency", "revision", "time",
+                                             "undo",  "from",   "to",          NULL};
     struct dkv_slice count = call_query(call, "count");
     struct service_count *s;
-    struct dkv_slice prefix;
 
     if (!call_check_query(call, parameters))
         return;
@@ -59,8 +58,7 @@ void route_count(struct call *call)
         reply_problem(call, &problem_bad_query, "prefix takes a percent-encoded key");
         return;
     }
-    prefix = (struct dkv_slice){s->prefix.data, s->prefix.len};
     if (params_take_switch(call, "undo", &s->checks_undo) &&
-        auth_may_list(call, prefix, !s->checks_undo))
+        list_take_range(call, &s->prefix, &s->bounds, !s->checks_undo))
         moment_take(call, count_keys);
 }

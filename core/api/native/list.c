@@ -1,4 +1,5 @@
-/* GET /kv/?prefix=&separator=&limit=&after=&keys=1&leases=1&revision=: a page of keys in byte order.
+/* GET /kv/?prefix=&from=&to=&reverse=1&separator=&limit=&after=&keys=1&leases=1&revision=: a page of
+ * keys in byte order, or in its reverse.
  *
  * A page ends after `limit` items or about a mebibyte of values, whichever comes first, and then
  * says where the next one begins.  Keys and values that are not UTF-8 come as key_b64 and
@@ -6,8 +7,7 @@
  *
  * With contains=, a page has the matches among a bounded number of keys, so it may be empty and
  * still have a cursor. */
-#include "api/rest/auth.h"
-#include "api/rest/routes.h"
+#include "api/native/list.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,6 +16,8 @@
 #include "api/rest/json_bytes.h"
 #include "api/rest/params.h"
 #include "api/rest/reply.h"
+#include "api/rest/routes.h"
+#include "service/auth/rights.h"
 #include "service/keys.h"
 
 enum { PAGE_ITEMS = 1000, PAGE_JSON_BYTES = 2 << 20, SEARCH_KEYS = 50000, SEARCH_US = 100000 };
@@ -116,6 +118,12 @@ static void list_done(struct service_op *op, int status)
     struct buf *body = &s->items;
     struct http_reply_fields fields = {.content_type = "application/json", .body_owner = body};
 
+    if (status == SERVICE_EUNORDERED && s->page.is_reverse) {
+        reply_problem(
+            call, &problem_not_supported,
+            "this node's storage plugin cannot list keys in reverse; leave out reverse=1");
+        return;
+    }
     if (!call_succeeded(call, status))
         return;
     prepend_head(s);
@@ -177,6 +185,35 @@ static bool take_leases(struct call *call, struct list_state *s)
     return false;
 }
 
+static bool take_bound(struct call *call, const char *name, struct buf *bound_out)
+{
+    if (call_query_decode(call, name, KV_KEY_BYTES_MAX, bound_out))
+        return true;
+    reply_problem(call, &problem_bad_query, "%s takes a percent-encoded key of up to %d bytes",
+                  name, KV_KEY_BYTES_MAX);
+    return false;
+}
+
+bool list_take_range(struct call *call, const struct buf *prefix, struct service_bounds *bounds,
+                     bool keys_only)
+{
+    const struct buf *from = &bounds->from, *to = &bounds->to;
+    struct kv_range keys;
+
+    if (!take_bound(call, "from", &bounds->from) || !take_bound(call, "to", &bounds->to))
+        return false;
+    if (to->len > 0 && kv_key_compare((struct dkv_slice){from->data, from->len},
+                                      (struct dkv_slice){to->data, to->len}) > 0) {
+        reply_problem(call, &problem_bad_query,
+                      "from comes after to; from is the lower bound, also with reverse=1");
+        return false;
+    }
+    keys = service_bounds_narrow(bounds, (struct dkv_slice){prefix->data, prefix->len});
+    return call_succeeded(call, service_authorize_range(&call->op, ACCESS_LIST, &keys)) &&
+           (keys_only ||
+            call_succeeded(call, service_authorize_range(&call->op, ACCESS_READ, &keys)));
+}
+
 static bool may_list(struct call *call)
 {
     enum http_method method = call->request->method;
@@ -203,9 +240,9 @@ static void read_page(struct call *call)
 
 void route_list(struct call *call, struct dkv_slice rest)
 {
-    static const char *const parameters[] = {"prefix", "after",       "after_b64", "limit",
-                                             "keys",   "consistency", "revision",  "separator",
-                                             "leases", "time",        "contains",  NULL};
+    static const char *const parameters[] = {
+        "prefix", "after", "after_b64", "limit", "keys", "consistency", "revision", "separator",
+        "leases", "time",  "contains",  "from",  "to",   "reverse",     NULL};
     struct list_state *s;
 
     (void)rest;
@@ -220,10 +257,10 @@ void route_list(struct call *call, struct dkv_slice rest)
     s = call_new_state(call, sizeof(*s), state_fini);
     s->page.item = add_item;
     if (params_take_switch(call, "keys", &s->page.keys_only) &&
+        params_take_switch(call, "reverse", &s->page.is_reverse) &&
         params_take_bounds(call, &s->page.prefix, &s->page.after) &&
         params_take_limit(call, PAGE_ITEMS, &s->page.limit) && take_separator(call, s) &&
         take_contains(call, s) && take_leases(call, s) &&
-        auth_may_list(call, (struct dkv_slice){s->page.prefix.data, s->page.prefix.len},
-                      s->page.keys_only))
+        list_take_range(call, &s->page.prefix, &s->page.bounds, s->page.keys_only))
         moment_take(call, read_page);
 }

@@ -397,6 +397,16 @@ static int cold_scan_keys(struct dkv_reader *base, struct dkv_scan *scan)
     return scan_with(dkv_wrap_inner(base->store)->ops->scan_keys, base, scan);
 }
 
+static int cold_scan_reverse(struct dkv_reader *base, struct dkv_scan *scan)
+{
+    return scan_with(dkv_wrap_inner(base->store)->ops->scan_reverse, base, scan);
+}
+
+static int cold_scan_keys_reverse(struct dkv_reader *base, struct dkv_scan *scan)
+{
+    return scan_with(dkv_wrap_inner(base->store)->ops->scan_keys_reverse, base, scan);
+}
+
 static int cold_reader_open(struct dkv_store *store, struct event_base *base,
                             struct dkv_reader **reader_out, struct dkv_error *err)
 {
@@ -472,6 +482,8 @@ struct dkv_store *cold_reads_wrap(struct dkv_store *inner, const struct pressure
         .get = cold_get,
         .scan = inner->ops->scan != NULL ? cold_scan : NULL,
         .scan_keys = inner->ops->scan_keys != NULL ? cold_scan_keys : NULL,
+        .scan_reverse = inner->ops->scan_reverse != NULL ? cold_scan_reverse : NULL,
+        .scan_keys_reverse = inner->ops->scan_keys_reverse != NULL ? cold_scan_keys_reverse : NULL,
         .summary = dkv_wrap_summary,
         .apply = dkv_wrap_apply,
         .applied = dkv_wrap_applied,

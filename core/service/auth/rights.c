@@ -274,7 +274,8 @@ int service_refresh_caller(struct service_op *op)
     return op->caller != NULL ? DKV_OK : refuse_caller(op);
 }
 
-static int authorize(struct service_op *op, enum access_right right, const struct kv_range *keys)
+int service_authorize_range(struct service_op *op, enum access_right right,
+                            const struct kv_range *keys)
 {
     if (op->is_free)
         return DKV_OK;
@@ -282,22 +283,23 @@ static int authorize(struct service_op *op, enum access_right right, const struc
         return refuse_caller(op);
     if (!allows(op->caller, right, keys))
         return refuse_right(op, keys->kind == KV_RANGE_KEY ? DENIED_KEY : DENIED_PREFIX, right,
-                            keys->key);
+                            kv_range_prefix(keys));
     op->rights |= right;
     if (right == ACCESS_READ || right == ACCESS_LIST)
-        op->seen_keys = keys->key;
+        op->seen_keys = *keys;
     return DKV_OK;
 }
 
 int service_authorize(struct service_op *op, enum access_right right, struct dkv_slice key)
 {
-    return authorize(op, right, &(struct kv_range){.kind = KV_RANGE_KEY, .key = key});
+    return service_authorize_range(op, right, &(struct kv_range){.kind = KV_RANGE_KEY, .key = key});
 }
 
 int service_authorize_prefix(struct service_op *op, enum access_right right,
                              struct dkv_slice prefix)
 {
-    return authorize(op, right, &(struct kv_range){.kind = KV_RANGE_PREFIX, .key = prefix});
+    return service_authorize_range(op, right,
+                                   &(struct kv_range){.kind = KV_RANGE_PREFIX, .key = prefix});
 }
 
 int service__reauthorize(struct service_op *op)
@@ -308,13 +310,13 @@ int service__reauthorize(struct service_op *op)
     if (status != DKV_OK || !op->tokens_changed)
         return status;
     if (is_list) {
-        status = service_authorize_prefix(op, ACCESS_LIST, op->seen_keys);
+        status = service_authorize_range(op, ACCESS_LIST, &op->seen_keys);
         if (status != DKV_OK)
             return status;
     }
     if ((op->rights & ACCESS_READ) != 0)
-        return is_list ? service_authorize_prefix(op, ACCESS_READ, op->seen_keys)
-                       : service_authorize(op, ACCESS_READ, op->seen_keys);
+        return is_list ? service_authorize_range(op, ACCESS_READ, &op->seen_keys)
+                       : service_authorize(op, ACCESS_READ, op->seen_keys.key);
     if ((op->rights & ~op->caller->rights) == 0)
         return DKV_OK;
     return refuse_unlogged(op, DENIED_MEANWHILE);

@@ -34,11 +34,13 @@ int service_admit(struct service_op *op, enum needs needs);
 bool service_would_allow_range(const struct service_op *op, unsigned rights,
                                const struct kv_range *range);
 
-/* On one key, or on all that begin with a prefix.  For read and list the bytes are borrowed as long
+/* On one key, a prefix or any range.  For read and list the bytes are borrowed as long
  * as the op lives, because the check is repeated after a barrier. */
 int service_authorize(struct service_op *op, enum access_right right, struct dkv_slice key);
 int service_authorize_prefix(struct service_op *op, enum access_right right,
                              struct dkv_slice prefix);
+int service_authorize_range(struct service_op *op, enum access_right right,
+                            const struct kv_range *keys);
 
 /* Finds the caller again in the newest tokens, which a later proposal then names to the leader.
  * The functions of this group judge by its result, so no wait may come between.  Unlike the checks

@@ -197,7 +197,7 @@ void service_changelog(struct service_op *op, struct service_changelog *log,
     log->state->retries = 0;
     buf_reset(&log->state->times);
     op->compound = &log->state->read;
-    op->seen_keys = kv_range_prefix(&log->keys);
+    op->seen_keys = (struct kv_range){.kind = KV_RANGE_PREFIX, .key = kv_range_prefix(&log->keys)};
     service_await_revision(op, log->revision, consistency, on_revision);
 }
 

@@ -1,6 +1,6 @@
-/* The number of keys with a prefix, and the revision of the newest.
+/* The number of keys in a range, and the revision of the newest.
  *
- * Some storages know both for the present.  Otherwise they come from read_count.h. */
+ * Some storages know both for a prefix in the present.  Otherwise they come from read_count.h. */
 #include "service/keys.h"
 
 #include "service/auth/rights.h"
@@ -139,6 +139,10 @@ static void count_now(struct service_op *op)
     struct service_count *count = count_of(op);
     int status;
 
+    if (count->range.keys.kind != KV_RANGE_PREFIX) {
+        reads_finish_list(op, DKV_ENOTSUP);
+        return;
+    }
     if (!reads_may_begin(op))
         return;
     count->summary.done = on_summary_done;
@@ -162,13 +166,12 @@ void service_count(struct service_op *op, struct service_count *count,
     dkv_assert((op->rights & ACCESS_LIST) != 0);
     dkv_assert(count->prefix.len <= KV_KEY_BYTES_MAX && count->op == NULL);
     op->compound = count;
-    op->seen_keys = reads_slice(&count->prefix);
+    op->seen_keys = service_bounds_narrow(&count->bounds, reads_slice(&count->prefix));
     op->is_list = true;
     count->op = op;
     count->done = done;
-    count->range = (struct service_range){.keys = {.kind = KV_RANGE_PREFIX, .key = op->seen_keys},
-                                          .keys_only = true,
-                                          .item = on_item};
+    count->range =
+        (struct service_range){.keys = op->seen_keys, .keys_only = true, .item = on_item};
     count->blocks = (struct service_range_count){
         .keys = count->range.keys, .revision = count->revision, .needs_newest = true};
     if (count->revision != 0) {
@@ -182,6 +185,7 @@ void service_count(struct service_op *op, struct service_count *count,
 void service_count_fini(struct service_count *count)
 {
     buf_fini(&count->prefix);
+    service_bounds_fini(&count->bounds);
     service_range_count_fini(&count->blocks);
     service_range_fini(&count->range);
 }

@@ -22,11 +22,12 @@ static struct dkv_slice common_prefix_of(const struct service_list *list, struct
     return (struct dkv_slice){bytes, (size_t)(found - bytes) + list->separator.len};
 }
 
-/* The range continues after the greatest key that can begin with the prefix. */
+/* The range continues after the greatest key that can begin with the prefix, or in reverse after the
+ * least one. */
 static void seek_past(struct service_list *list, struct dkv_slice prefix)
 {
     struct buf *after = &list->range.after;
-    size_t padding = KV_KEY_BYTES_MAX - prefix.len;
+    size_t padding = list->is_reverse ? 0 : KV_KEY_BYTES_MAX - prefix.len;
 
     dkv_assert(prefix.len <= KV_KEY_BYTES_MAX);
     buf_set(after, prefix);
@@ -144,10 +145,11 @@ void service_list(struct service_op *op, struct service_list *list,
     dkv_assert(list->prefix.len <= KV_KEY_BYTES_MAX && list->after.len <= KV_KEY_BYTES_MAX);
     dkv_assert(list->limit > 0 && list->item != NULL && list->op == NULL);
     op->query = &list->range;
-    op->seen_keys = reads_slice(&list->prefix);
+    op->seen_keys = service_bounds_narrow(&list->bounds, reads_slice(&list->prefix));
     list->op = op;
     list->done = done;
-    list->range = (struct service_range){.keys = {.kind = KV_RANGE_PREFIX, .key = op->seen_keys},
+    list->range = (struct service_range){.keys = op->seen_keys,
+                                         .is_reverse = list->is_reverse,
                                          .keys_only = list->keys_only,
                                          .item = on_item};
     if (common.len > 0)
@@ -160,6 +162,7 @@ void service_list(struct service_op *op, struct service_list *list,
 void service_list_fini(struct service_list *list)
 {
     buf_fini(&list->prefix);
+    service_bounds_fini(&list->bounds);
     buf_fini(&list->after);
     buf_fini(&list->separator);
     buf_fini(&list->skipped);

@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "history/counts/counts.h"
+#include "service/read/bounds.h"
 #include "service/read/history_jobs.h"
 
 enum { LOOKUP_WORK = 32 * BUDGET_KEY, KEYS_PER_PROGRESS = 128 };
@@ -206,16 +207,6 @@ static void begin_part(struct service_op *op, int status)
 
 /* --- the operation --- */
 
-/* The first key after all that begin with the prefix; empty if there is none. */
-static void set_end_of_prefix(struct buf *end, struct dkv_slice prefix)
-{
-    set_key(end, prefix);
-    while (end->len > 0 && end->data[end->len - 1] == 0xff)
-        end->len--;
-    if (end->len > 0)
-        end->data[end->len - 1]++;
-}
-
 void service_read_count(struct service_op *op, struct service_range_count *count,
                         service_done_fn *done)
 {
@@ -232,10 +223,9 @@ void service_read_count(struct service_op *op, struct service_range_count *count
     s->epoch = window.epoch;
     s->excludes_deletes = false;
     set_key(&s->first, count->keys.key);
+    set_key(&s->end, count->keys.end);
     if (count->keys.kind == KV_RANGE_PREFIX)
-        set_end_of_prefix(&s->end, count->keys.key);
-    else
-        set_key(&s->end, count->keys.end);
+        service_bounds_end_of_prefix(&s->end, count->keys.key);
     op->query = &s->scan;
     op->is_list = true;
     service_defer(op, begin_part);

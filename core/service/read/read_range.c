@@ -28,7 +28,7 @@ struct range_state {
     struct service_op *op;
     struct service_range *range;
     struct kv_list scan;
-    struct buf position; /* The next piece begins after this key; empty: with the prefix. */
+    struct buf position; /* The next piece begins after this key; empty: at an end of the prefix. */
     struct buf last;     /* the greatest key that the range can have */
 
     struct buf piece;
@@ -69,18 +69,44 @@ static void set_predecessor(struct buf *to, struct dkv_slice key, const struct s
     pad_key(to, range);
 }
 
+static bool has_end(const struct kv_range *keys)
+{
+    return keys->kind == KV_RANGE_BETWEEN && keys->end.len > 0;
+}
+
+static void set_position(struct range_state *s)
+{
+    const struct service_range *range = s->range;
+    const struct kv_range *keys = &range->keys;
+    struct dkv_slice after = reads_slice(&range->after);
+
+    buf_reset(&s->position);
+    if (range->is_reverse) {
+        bool is_above = has_end(keys) && (after.len == 0 || kv_key_compare(after, keys->end) > 0);
+
+        buf_set(&s->position, is_above ? keys->end : after);
+    } else if (kv_key_compare(after, keys->key) >= 0) {
+        buf_set(&s->position, after);
+    } else if (keys->key.len > kv_range_prefix(keys).len) {
+        set_predecessor(&s->position, keys->key, range);
+    }
+}
+
+/* The scan begins within the range, so only its far end needs a check. */
+static bool is_beyond_range(const struct range_state *s, struct dkv_slice key)
+{
+    if (s->range->is_reverse)
+        return kv_key_compare(key, s->range->keys.key) < 0;
+    return kv_key_compare(key, reads_slice(&s->last)) > 0;
+}
+
 static void set_bounds(struct range_state *s)
 {
     const struct service_range *range = s->range;
     const struct kv_range *keys = &range->keys;
 
-    buf_reset(&s->position);
-    if (kv_key_compare(reads_slice(&range->after), keys->key) >= 0)
-        buf_set(&s->position, reads_slice(&range->after));
-    else if (keys->key.len > kv_range_prefix(keys).len)
-        set_predecessor(&s->position, keys->key, range);
-
-    if (keys->kind == KV_RANGE_BETWEEN && keys->end.len > 0) {
+    set_position(s);
+    if (has_end(keys)) {
         set_predecessor(&s->last, keys->end, range);
         return;
     }
@@ -132,14 +158,19 @@ static struct dkv_slice last_key_of_piece(const struct range_state *s)
 /* The keys that the piece covers, with those between its items. */
 static struct history_keys keys_of_piece(const struct range_state *s)
 {
-    struct history_keys keys = {.first = s->range->keys.key, .last = reads_slice(&s->last)};
+    struct history_keys keys = {.first = s->range->keys.key,
+                                .last = reads_slice(&s->last),
+                                .is_reverse = s->range->is_reverse};
+    struct dkv_slice *start = keys.is_reverse ? &keys.last : &keys.first;
+    struct dkv_slice *end = keys.is_reverse ? &keys.first : &keys.last;
+    struct dkv_slice position = reads_slice(&s->position);
 
-    if (s->position.len > 0) {
-        keys.first = reads_slice(&s->position);
-        keys.skips_first = true;
+    if (position.len > 0 && (!keys.is_reverse || kv_key_compare(position, keys.last) <= 0)) {
+        *start = position;
+        keys.skips_start = true;
     }
     if (s->is_cut)
-        keys.last = last_key_of_piece(s);
+        *end = last_key_of_piece(s);
     return keys;
 }
 
@@ -212,6 +243,11 @@ static bool ends_piece(const struct later_changes *later, size_t work, size_t wo
     return work + history_past_work(later->past) >= work_max;
 }
 
+static int compare(const struct range_state *s, struct dkv_slice a, struct dkv_slice b)
+{
+    return s->range->is_reverse ? kv_key_compare(b, a) : kv_key_compare(a, b);
+}
+
 /* True: the range goes on after s->position. */
 static bool merge(struct range_state *s, struct later_changes later)
 {
@@ -224,7 +260,7 @@ static bool merge(struct range_state *s, struct later_changes later)
 
     while (has_item || has_change) {
         int order =
-            has_item && has_change ? kv_key_compare(item.key, change.key) : has_change - has_item;
+            has_item && has_change ? compare(s, item.key, change.key) : has_change - has_item;
 
         if (!(order < 0 ? offer_stored(s, item) : offer_old(s, change)))
             return false;
@@ -324,7 +360,7 @@ static int on_item(struct kv_list *scan, struct dkv_slice key, const struct kv_r
     struct kv_record kept = *record;
 
     /* The sweep may have failed the read already. */
-    if (s->op->done == NULL || kv_key_compare(key, reads_slice(&s->last)) > 0)
+    if (s->op->done == NULL || is_beyond_range(s, key))
         return 1;
     if (s->range->keys_only)
         kv_record_drop_value(&kept);
@@ -364,6 +400,7 @@ static void scan_piece(struct service_op *op)
     s->piece_count = s->piece_bytes = s->stored_bytes = 0;
     s->is_cut = false;
     s->scan.keys_only = range->keys_only;
+    s->scan.is_reverse = range->is_reverse;
     s->scan.item = on_item;
     s->scan.done = on_scan_done;
     s->scan.deadline_ms = reads_deadline_ms(op);
@@ -389,6 +426,7 @@ static void begin_range(struct service_op *op, struct service_range *range)
 
     dkv_assert(range->item != NULL && range->after.len <= KV_READER_KEY_MAX);
     dkv_assert(range->keys.key.len <= KV_KEY_BYTES_MAX && range->keys.end.len <= KV_KEY_BYTES_MAX);
+    dkv_assert(!range->is_reverse || range->keys.kind != KV_RANGE_KEY);
     op->query = range;
     op->is_list = true;
     range->state = s;

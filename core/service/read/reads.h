@@ -19,7 +19,8 @@ static inline struct dkv_slice reads_slice(const struct buf *bytes)
 /* Names the key of a point read, which is borrowed until the operation ends. */
 static inline void reads_set_key(struct service_op *op, struct dkv_slice key)
 {
-    op->key = op->seen_keys = key;
+    op->key = key;
+    op->seen_keys = (struct kv_range){.kind = KV_RANGE_KEY, .key = key};
 }
 
 /* False: the client has left, and the operation has failed. */

@@ -80,6 +80,7 @@ void service_read_key(struct service_op *op, struct dkv_slice key, uint64_t revi
 struct service_range {
     struct kv_range keys;  /* borrowed; of any kind */
     bool is_own;           /* `keys` are own keys; otherwise they are users' keys only */
+    bool is_reverse;       /* The greatest key comes first, and "after" means below. */
     uint64_t revision;     /* 0: each piece shows the storage as it is then */
     bool keys_only;        /* item() gets records with empty values */
     bool stays_compressed; /* item() gets values as they are stored */
@@ -97,7 +98,7 @@ struct service_range {
     struct range_state *state; /* the service's own */
 };
 
-/* May fail with SERVICE_EUNORDERED.  done() may start the next read. */
+/* SERVICE_EUNORDERED: the storage cannot list in the wanted order.  done() may start the next read. */
 void service_read_range(struct service_op *op, struct service_range *range, service_done_fn *done);
 void service_range_fini(struct service_range *range);
 
