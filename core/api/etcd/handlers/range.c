@@ -122,10 +122,18 @@ static void send_in_stream(struct rpc *rpc, struct evbuffer *range_response)
     evbuffer_free(fields);
 }
 
+static void read_in_order(struct range_read *read, bool is_reverse);
+
 static void on_records(struct service_op *op, int status)
 {
     struct range_read *read = read_of(op);
 
+    /* Without a reverse scan, the selection sorts the whole range. */
+    if (status == SERVICE_EUNORDERED && read->range.is_reverse && read->selection.taken == 0 &&
+        !read->rpc->has_ended) {
+        read_in_order(read, false);
+        return;
+    }
     if (!read_goes_on(read, status == DKV_OK ? read->status : status))
         return;
     if (!read->range.has_more) {
@@ -144,6 +152,13 @@ static void read_records(struct rpc *rpc)
     struct range_read *read = rpc->state;
 
     service_read_range(&rpc->op, &read->range, on_records);
+}
+
+static void read_in_order(struct range_read *read, bool is_reverse)
+{
+    read->range.is_reverse = read->selection.is_reverse = is_reverse;
+    read->range.expected = selection_expected(&read->selection);
+    read_records(read->rpc);
 }
 
 static void continue_stream(struct rpc *rpc)
@@ -250,7 +265,6 @@ static void on_readable(struct service_op *op, int status)
     read->range = (struct service_range){.keys = read->keys,
                                          .revision = read->revision,
                                          .keys_only = !selection_needs_values(request),
-                                         .expected = selection_read_limit(request),
                                          .item = take_record};
     /* Nothing was written yet, and to the reads revision 0 would mean the present. */
     if (read->revision == 0)
@@ -262,7 +276,7 @@ static void on_readable(struct service_op *op, int status)
     else if (selection_is_by_creation(request))
         search_by_creation(read);
     else
-        read_records(read->rpc);
+        read_in_order(read, selection_is_descending(request));
 }
 
 void range_read(struct rpc *rpc, Pb__RangeRequest *request, enum service_consistency consistency,

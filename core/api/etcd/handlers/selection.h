@@ -1,6 +1,6 @@
 /* The records that a RangeRequest selects from its range: filters, order and limit.
  *
- * Records in the order of their keys are packed at once.  For another order it keeps the best
+ * Records that come in the wanted order are packed at once.  For another order it keeps the best
  * `limit` of them in a heap.  It borrows the request.  Any one thread. */
 #ifndef API_ETCD_HANDLERS_SELECTION_H
 #define API_ETCD_HANDLERS_SELECTION_H
@@ -16,6 +16,7 @@ struct selection {
     uint64_t taken;       /* records, also those that a filter or the limit has dropped */
     uint64_t selected;
     bool has_more;
+    bool is_reverse; /* The caller may set it for selection_is_descending, and offers in reverse. */
     ARRAY(struct candidate *) heap; /* with the last record of the answer on top */
     struct list chunks;             /* that hold its records, so the struct must not move */
     size_t heap_bytes;
@@ -24,16 +25,19 @@ struct selection {
 /* DKV_OK, SERVICE_EKEY_EMPTY or ETCD_ESORT. */
 int selection_check(const Pb__RangeRequest *request);
 bool selection_has_filters(const Pb__RangeRequest *request);
-bool selection_is_sorted(const Pb__RangeRequest *request); /* other than by ascending key */
+bool selection_is_sorted(const Pb__RangeRequest *request);     /* other than by ascending key */
+bool selection_is_descending(const Pb__RangeRequest *request); /* by key */
 /* It asks for the oldest or the newest key of a range, as the waiters for a lock do. */
 bool selection_is_by_creation(const Pb__RangeRequest *request);
 bool selection_needs_values(const Pb__RangeRequest *request);
-/* How many records of the range it looks at; 0: all. */
+/* How many records of the range it looks at, if they come by ascending key; 0: all. */
 uint64_t selection_read_limit(const Pb__RangeRequest *request);
 
 void selection_init(struct selection *selection, const Pb__RangeRequest *request);
 /* Also for a zeroed struct. */
 void selection_fini(struct selection *selection);
+/* The same as selection_read_limit, for the order in which this one gets its records. */
+uint64_t selection_expected(const struct selection *selection);
 /* In the order of keys.  False: it takes neither this record nor any later one. */
 bool selection_offer(struct selection *selection, struct dkv_slice key,
                      const struct kv_record *record);
