@@ -229,11 +229,12 @@ static struct kv_result plain_result(const struct model *m, bool succeeded, bool
                                      uint64_t old_revision)
 {
     if (!succeeded)
-        return (struct kv_result){KV_OUTCOME_CONDITION, old_revision};
+        return (struct kv_result){.outcome = KV_OUTCOME_CONDITION, .revision = old_revision};
     if (old_revision != 0)
-        return (struct kv_result){is_put ? KV_OUTCOME_REPLACED : KV_OUTCOME_DELETED, m->revision};
-    return is_put ? (struct kv_result){KV_OUTCOME_CREATED, m->revision}
-                  : (struct kv_result){KV_OUTCOME_NOT_FOUND, 0};
+        return (struct kv_result){.outcome = is_put ? KV_OUTCOME_REPLACED : KV_OUTCOME_DELETED,
+                                  .revision = m->revision};
+    return is_put ? (struct kv_result){.outcome = KV_OUTCOME_CREATED, .revision = m->revision}
+                  : (struct kv_result){.outcome = KV_OUTCOME_NOT_FOUND, .revision = 0};
 }
 
 static struct kv_result run_txn(struct model *m, const struct kv_txn *txn, struct buf *heard)
@@ -244,7 +245,7 @@ static struct kv_result run_txn(struct model *m, const struct kv_txn *txn, struc
 
     if (outcome != 0) {
         *m = r.before;
-        return (struct kv_result){outcome, m->revision};
+        return (struct kv_result){.outcome = outcome, .revision = m->revision};
     }
     end_empty_leases(m);
     if (txn->flags & KV_TXN_PLAIN) {
@@ -258,7 +259,7 @@ static struct kv_result run_txn(struct model *m, const struct kv_txn *txn, struc
         if (r.before.records[k].revision != 0 && m->records[k].revision == 0)
             outcome += 1u << KV_RESULT_DELETED_SHIFT;
     }
-    return (struct kv_result){outcome, m->revision};
+    return (struct kv_result){.outcome = outcome, .revision = m->revision};
 }
 
 struct kv_result model_txn(struct model *m, const struct kv_txn *txn, struct buf *heard)
@@ -269,9 +270,9 @@ struct kv_result model_txn(struct model *m, const struct kv_txn *txn, struct buf
     m->revision++;
     if ((txn->flags & KV_TXN_RECEIPT) && receipt->deadline_ms != 0)
         return receipt->request[0] != txn->receipt_request[0]
-                   ? (struct kv_result){KV_OUTCOME_KEY_REUSED, m->revision}
-                   : (struct kv_result){receipt->result.outcome | KV_RESULT_REPLAYED,
-                                        receipt->result.revision};
+                   ? (struct kv_result){.outcome = KV_OUTCOME_KEY_REUSED, .revision = m->revision}
+                   : (struct kv_result){.outcome = receipt->result.outcome | KV_RESULT_REPLAYED,
+                                        .revision = receipt->result.revision};
     result = run_txn(m, txn, heard);
     if ((txn->flags & KV_TXN_RECEIPT) && kv_result_outcome(&result) <= KV_OUTCOME_REQUIRE)
         *receipt = (struct kv_receipt){.request = {txn->receipt_request[0]},
@@ -298,7 +299,7 @@ struct kv_result model_plain(struct model *m, const struct kv_command *command)
 
 struct kv_result model_other(struct model *m, const struct kv_command *command)
 {
-    struct kv_result result = {KV_OUTCOME_SUCCEEDED, ++m->revision};
+    struct kv_result result = {.outcome = KV_OUTCOME_SUCCEEDED, .revision = ++m->revision};
     struct kv_renewal renewal;
     struct kv_timer timer;
 
