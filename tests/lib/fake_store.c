@@ -130,17 +130,18 @@ static int fake_get(struct dkv_reader *reader, struct dkv_get *get)
                        : run_get(store, &get->read.op);
 }
 
-static int run_scan(struct fake_store *store, struct dkv_op *op)
+static int scan_pairs(struct fake_store *store, struct dkv_op *op, bool is_reverse)
 {
     struct dkv_scan *scan = container_of(op, struct dkv_scan, read.op);
     uint64_t emitted = 0;
 
     for (size_t i = 0; i < store->count; i++) {
-        const struct fake_pair *pair = &store->pairs[i];
+        const struct fake_pair *pair = &store->pairs[is_reverse ? store->count - 1 - i : i];
 
         if (pair->key_len < scan->prefix.len ||
             memcmp(pair->key, scan->prefix.data, scan->prefix.len) != 0 ||
-            (scan->after.len > 0 && compare(pair, scan->after) <= 0))
+            (scan->after.len > 0 &&
+             (is_reverse ? compare(pair, scan->after) >= 0 : compare(pair, scan->after) <= 0)))
             continue;
         if (scan->limit != 0 && emitted++ == scan->limit)
             break;
@@ -149,6 +150,24 @@ static int run_scan(struct fake_store *store, struct dkv_op *op)
             break;
     }
     return DKV_OK;
+}
+
+static int run_scan(struct fake_store *store, struct dkv_op *op)
+{
+    return scan_pairs(store, op, false);
+}
+
+static int run_scan_reverse(struct fake_store *store, struct dkv_op *op)
+{
+    return scan_pairs(store, op, true);
+}
+
+static int fake_scan_reverse(struct dkv_reader *reader, struct dkv_scan *scan)
+{
+    struct fake_store *store = container_of(reader->store, struct fake_store, base);
+
+    return store->late_scans ? wait_for_run(store, &scan->read.op, run_scan_reverse)
+                             : run_scan_reverse(store, &scan->read.op);
 }
 
 static int fake_scan(struct dkv_reader *reader, struct dkv_scan *scan)
@@ -331,6 +350,7 @@ static const struct dkv_storage_ops fake_ops = {
     .reader_close = fake_reader_close,
     .get = fake_get,
     .scan = fake_scan,
+    .scan_reverse = fake_scan_reverse,
     .apply = fake_apply,
     .applied = fake_applied,
     .snapshot_open = fake_snapshot_open,
