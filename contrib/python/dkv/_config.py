@@ -5,15 +5,16 @@ import codecs
 import ipaddress
 import os
 import re
-import ssl
 import urllib.parse
 from pathlib import Path
 
 from ._errors import ConfigError
+from ._tls import TlsFiles
 
 PATHS = {"cacert", "cert", "key", "token_file", "password_file"}
 IDENTITIES = {"token", "token_file", "user"}
 NAMES = PATHS | IDENTITIES | {"endpoints", "cluster", "timeout", "output"}
+DEFAULT_TIMEOUT_SECONDS = 15
 LOCAL = "127.0.0.1:8500"
 SYSTEM_FILES = "/etc/dkv/dkvctl.conf", "/usr/local/etc/dkv/dkvctl.conf"
 # The first word of such a path would be taken for a host.
@@ -49,9 +50,8 @@ def read_file(path: str) -> dict[str, str]:
     return settings
 
 
-def default_file() -> str | None:
-    base = os.environ.get("XDG_CONFIG_HOME", "")
-    own = os.path.join(base if os.path.isabs(base) else os.path.expanduser("~/.config"), "dkv/dkvctl.conf")
+def default_file(folder: str) -> str | None:
+    own = os.path.join(os.path.expanduser(folder), "dkv/dkvctl.conf")
     # A broken link is an error, or the calls would go to another cluster.
     if os.path.lexists(own):
         return own
@@ -114,22 +114,39 @@ def without_credentials(settings: dict[str, str], *kept: str) -> dict[str, str]:
     return {name: value for name, value in settings.items() if name in ("timeout", *kept)}
 
 
+class Sources:
+    """The arguments and the variables at the making of a client, which reads no file."""
+
+    def __init__(self, path: str | None, arguments: dict[str, str], timeout: float | None) -> None:
+        self.path, self.arguments, self.timeout = path, arguments, timeout
+        self.variables = {name: value for name in NAMES | {"password"}
+                          if (value := os.environ.get("DKVCTL_" + name.upper()))}
+        self.named_file, base = os.environ.get("DKVCTL_CONFIG"), os.environ.get("XDG_CONFIG_HOME", "")
+        self.folder = base if os.path.isabs(base) else os.environ.get("HOME", "~") + "/.config"
+
+    def read(self) -> tuple[Config, str]:
+        """Returns the token too."""
+        config = Config(self)
+        return config, config.token()
+
+
 class Config:
-    def __init__(self, path: str | None, arguments: dict[str, str]) -> None:
-        variables = {name: value for name in NAMES | {"password"}
-                     if (value := os.environ.get("DKVCTL_" + name.upper()))}
+    def __init__(self, sources: Sources) -> None:
+        path, arguments, variables = sources.path, sources.arguments, sources.variables
         self.hint = ""
         if path:
             stored = self.read(path, arguments, is_named=True)
             self.settings = override(self.complete(path, stored, variables, arguments), arguments)
         else:
-            given, named = override(variables, arguments), os.environ.get("DKVCTL_CONFIG")
-            path = named or default_file()
+            given, named = override(variables, arguments), sources.named_file
+            path = named or default_file(sources.folder)
             self.settings = override(self.read(path, given, is_named=bool(named)) if path else {}, given)
         if self.settings.get("cluster") == "":
             raise ConfigError("cluster must be the cluster.name of the nodes, and is empty")
         self.endpoints = parse_endpoints(self.settings)
-        self.timeout = parse_duration(self.settings.get("timeout", "15s"))
+        self.timeout = parse_duration(self.settings.get("timeout", f"{DEFAULT_TIMEOUT_SECONDS}s"))
+        if sources.timeout is not None:
+            self.timeout = sources.timeout
         self.check_tls_files()
         if self.settings.get("token") or self.settings.keys() & {"token_file", "user"}:
             self.refuse_clear_text()
@@ -159,16 +176,11 @@ class Config:
                                   "with https:// for TLS, or with http:// to allow that")
 
     def check_tls_files(self) -> None:
-        context, files = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), self.settings
-        name = "cacert"
         try:
-            if name in files:
-                context.load_verify_locations(files[name])
-            name = "cert"
-            if name in files:
-                context.load_cert_chain(files[name], files.get("key"), password="")
+            if self.settings.keys() & {"cacert", "cert"}:
+                TlsFiles(self.settings).parse()
         except OSError as error:
-            raise ConfigError(f"cannot use {files[name]}{' with its key' if name == 'cert' else ''}: {error}") from None
+            raise ConfigError(str(error)) from None
 
     def token(self) -> str:
         if "user" in self.settings:

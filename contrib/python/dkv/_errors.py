@@ -24,11 +24,15 @@ class Unavailable(Error):
 
 
 class Closed(Error):
-    """Client.close has ended this wait."""
+    """The client's close() has ended this wait."""
 
 
 class ConditionFailed(Error):
     """The key does not have the expected revision."""
+
+
+class OutOfBounds(Error):
+    """The result of an add would pass `min`, `max`, or the range of 64 bits."""
 
 
 class Locked(Error):
@@ -41,5 +45,5 @@ class LeaseLost(Error):
 
 def refusal(message: str, code: str, may_have_applied: bool = False) -> Error:
     kinds: dict[str, type[Error]] = {"condition_failed": ConditionFailed, "locked": Locked,
-                                     "lease_not_found": LeaseLost}
+                                     "lease_not_found": LeaseLost, "out_of_bounds": OutOfBounds}
     return kinds.get(code, Error)(message, code, may_have_applied)

@@ -1,11 +1,11 @@
-"""The clock, and waits that another thread can cancel."""
+"""The clock, and what threads and tasks wait for. A Runtime does the waiting."""
 from __future__ import annotations
 
 import contextlib
 import os
 import socket
-import threading
 import time
+from typing import Callable
 
 from ._errors import Closed
 
@@ -16,36 +16,72 @@ def now() -> float:
 
 
 def shut_down(connection: socket.socket) -> None:
-    """SSLSocket's own method would drop the TLS state under the thread that reads."""
-    try:
-        socket.socket.shutdown(connection, socket.SHUT_RDWR)
-    except (AttributeError, TypeError):
-        # eventlet and pyOpenSSL wrap their sockets. A duplicate is plain, and its family does not matter here.
-        with socket.fromfd(connection.fileno(), socket.AF_INET, socket.SOCK_STREAM) as duplicate:
-            duplicate.shutdown(socket.SHUT_RDWR)
+    """Wakes whoever reads it. SSLSocket's own method would drop the TLS state under that thread."""
+    with contextlib.suppress(OSError):
+        try:
+            socket.socket.shutdown(connection, socket.SHUT_RDWR)
+        except (AttributeError, TypeError):
+            # eventlet wraps its sockets. A duplicate is plain, and its family does not matter here.
+            with socket.fromfd(connection.fileno(), socket.AF_INET, socket.SOCK_STREAM) as duplicate:
+                duplicate.shutdown(socket.SHUT_RDWR)
+
+
+class Event:
+    """Any thread may set it. Unlike threading's, it can wake a task, and one can wait for several."""
+
+    def __init__(self) -> None:
+        self.is_set = False
+        self.listeners: list[Callable[[], object]] = []
+
+    def set(self) -> None:
+        self.is_set = True
+        for listener in self.listeners.copy():
+            listener()
 
 
 class Waiter:
-    """One mirror or wait, with the sockets on which it may block."""
+    """One watch, mirror or wait, with the socket on which it may block. Any thread may cancel it."""
 
     def __init__(self) -> None:
-        self.pid, self.cancelled = os.getpid(), threading.Event()
-        self.sockets: list[socket.socket] = []
+        self.pid, self.cancelled = os.getpid(), Event()
+        self.socket: socket.socket | None = None
 
     def cancel(self) -> None:
-        # A shutdown in a forked process would end its parent's connections too.
+        # A shutdown in a forked process would end its parent's connection too.
         if self.pid != os.getpid():
             return
         self.cancelled.set()
-        for each in list(self.sockets):
-            with contextlib.suppress(OSError):
-                shut_down(each)
+        if connection := self.socket:
+            shut_down(connection)
 
-    def add(self, connection: socket.socket) -> None:
-        self.sockets.append(connection)
-        if self.cancelled.is_set():
+    def attach(self, connection: socket.socket | None) -> None:
+        self.socket = connection
+        if self.cancelled.is_set:
             self.cancel()
 
     def check(self, may_have_applied: bool = False) -> None:
-        if self.cancelled.is_set():
+        if self.cancelled.is_set:
             raise Closed("the client was closed", may_have_applied=may_have_applied)
+
+
+class Semaphore:
+    """It admits `size` holders in the order of their arrival. A forked process begins without any."""
+
+    def __init__(self, size: int) -> None:
+        self.size = size
+        self.queues: dict[int, list[Event]] = {}
+
+    def join(self) -> Event:
+        """Returns a turn, which is set once it is admitted. The caller must `leave` in either case."""
+        queue, turn = self.queues.setdefault(os.getpid(), []), Event()
+        queue.append(turn)
+        if turn in queue[:self.size]:
+            turn.set()
+        return turn
+
+    def leave(self, turn: Event) -> None:
+        queue = self.queues[os.getpid()]
+        queue.remove(turn)
+        for each in queue[:self.size]:
+            if not each.is_set:
+                each.set()

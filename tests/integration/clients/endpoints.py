@@ -1,5 +1,5 @@
 """dkvctl and the Python package reach the cluster that was meant, and give their secrets to nobody else."""
-# needs: module:urllib3 nginx
+# needs: module:h11 nginx
 # stages: main gcc
 import concurrent.futures
 import contextlib

@@ -1,5 +1,5 @@
 """Clients outlast the five seconds for which the resolver waits for a dead first name server."""
-# needs: module:urllib3 namespace:mount namespace:net
+# needs: module:h11 namespace:mount namespace:net
 # stages: gcc
 import concurrent.futures
 import os

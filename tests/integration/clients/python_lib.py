@@ -1,10 +1,17 @@
 """What the tests of contrib/python share."""
+import asyncio
+import concurrent.futures
 import contextlib
+import inspect
 import select
 import socket
+import sys
 import threading
 
-from nodes import equal
+from nodes import PATIENCE_S, SRCDIR, equal
+
+sys.path.insert(0, SRCDIR + "/contrib/python")
+import dkv  # noqa: E402
 
 
 @contextlib.contextmanager
@@ -18,6 +25,72 @@ def raises(kind, text="", **attributes):
         raise AssertionError(f"no {kind.__name__}")
 
 
+def in_thread(function):
+    """Returns a function that waits for the result."""
+    future = concurrent.futures.Future()
+
+    def run():
+        try:
+            future.set_result(function())
+        except Exception as error:
+            future.set_exception(error)
+    threading.Thread(target=run, daemon=True).start()
+    return lambda: future.result(PATIENCE_S)
+
+
+class Awaited:
+    """Gives an AsyncClient, and what it returns, the interface of Client. One loop in another thread runs them."""
+    loop = None
+
+    def __init__(self, inner):
+        self.inner = inner
+
+    def __reduce__(self):
+        return Awaited, (self.inner,)
+
+    @classmethod
+    def call(cls, function, *args, **kwargs):
+        async def perform():
+            result = function(*args, **kwargs)
+            result = await result if inspect.isawaitable(result) else result
+            if isinstance(result, (dkv.AsyncClient, dkv.AsyncWatch)) and not inspect.iscoroutinefunction(function):
+                await result.__aenter__()
+            is_async = isinstance(result, (dkv.AsyncClient, dkv.AsyncWatch, dkv.AsyncLock, dkv.AsyncLease))
+            return Awaited(result) if is_async else result
+        if not cls.loop:
+            cls.loop = asyncio.new_event_loop()
+            threading.Thread(target=cls.loop.run_forever, daemon=True).start()
+        return asyncio.run_coroutine_threadsafe(perform(), cls.loop).result()
+
+    def __getattr__(self, name):
+        member = getattr(self.inner, name)
+        return (lambda *args, **kwargs: self.call(member, *args, **kwargs)) if callable(member) else member
+
+    def __enter__(self):
+        return self.call(self.inner.__aenter__)
+
+    def __exit__(self, *failure):
+        return self.call(self.inner.__aexit__, *failure)
+
+    def __iter__(self):
+        return self
+
+    def __next__(self):
+        try:
+            return self.call(self.inner.__anext__)
+        except StopAsyncIteration:
+            raise StopIteration from None
+
+
+CLIENTS = {"Client": dkv.Client, "AsyncClient": lambda *args, **kwargs: Awaited.call(dkv.AsyncClient, *args, **kwargs)}
+
+
+def run_with(tap, kind, tests):
+    """The word AsyncClient on the command line selects the tests of that client."""
+    for test in tests:
+        tap.run(test, name=f"{test.__name__}, with {kind}")
+
+
 class Relay:
     """Passes connections on to the node. It can cut some answers short, or withhold all.
 
@@ -28,6 +101,7 @@ class Relay:
         self.port, self.listener = node.port, socket.create_server(address)
         self.url = f"http://{address[0]}:{self.listener.getsockname()[1]}"
         self.connections, self.cuts, self.is_silent, self.spares_check = 0, [], False, True
+        self.open = set()
         # It sees each piece of a request, and may return an answer in place of the node's.
         self.on_request = lambda data: None
         threading.Thread(target=self.accept, daemon=True).start()
@@ -35,9 +109,16 @@ class Relay:
     def accept(self):
         while near := self.listener.accept()[0]:
             self.connections += 1
+            self.open.add(near)
             threading.Thread(target=self.relay, args=(near,), daemon=True).start()
 
     def relay(self, near):
+        try:
+            self.pass_on(near)
+        finally:
+            self.open.discard(near)
+
+    def pass_on(self, near):
         with contextlib.suppress(OSError), near, socket.create_connection(("127.0.0.1", self.port)) as far:
             requests, is_spared = 0, False
             while data := (source := select.select([near, far], [], [])[0][0]).recv(1 << 16):

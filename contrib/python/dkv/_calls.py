@@ -1,0 +1,93 @@
+"""The methods of both clients that take one request."""
+from __future__ import annotations
+
+from typing import Iterable
+
+from ._base_client import BaseClient
+from ._data import Item, Seconds, bounds, duration, path_of, to_bytes, whole
+from ._errors import Error
+from ._request import Kind, Reply, Request
+from ._retry import call, find
+from ._txn import Condition, Operation, TxnResult, request_of, result_of
+
+
+def precondition(revision: int | None) -> dict[str, str]:
+    if revision is None:
+        return {}
+    return {"If-Match": f'"{revision}"'} if revision else {"If-None-Match": "*"}
+
+
+def item_of(key: str, reply: Reply | None) -> Item | None:
+    if not reply:
+        return None
+    return Item(key, reply.response.body, reply.revision(), reply.response.header(b"dkv-lease") or None)
+
+
+async def get(self: BaseClient, key: str, *, revision: int | None = None,
+              timeout: Seconds | None = None) -> Item | None:
+    """Reads a key, now or at an earlier revision. Returns None if it does not exist."""
+    request = Request(Kind.READ, "GET", path_of("/kv/", key), {"revision": revision})
+    return item_of(key, await find(self._transport, request, await self._transport.deadline(timeout)))
+
+
+async def put(self: BaseClient, key: str, value: str | bytes, *, if_revision: int | None = None,
+              lease: str | None = None, ttl: Seconds | None = None, timeout: Seconds | None = None) -> int:
+    """Writes a key, and returns its new revision. With `if_revision=0` the key must not exist.
+
+    With `lease="keep"` the key keeps its lease, which is not renewed. A missing key then raises the code not_found.
+    """
+    request = Request(Kind.WRITE, "PUT", path_of("/kv/", key), {"lease": lease, "ttl": duration(ttl, "ttl")},
+                      to_bytes(value), precondition(if_revision))
+    return (await call(self._transport, request, await self._transport.deadline(timeout))).revision()
+
+
+async def add(self: BaseClient, key: str, n: int = 1, *, min: int | None = None, max: int | None = None,
+              ttl: Seconds | None = None, if_revision: int | None = None, timeout: Seconds | None = None) -> int:
+    """Adds to the number in a key, and returns the result. Beyond `min` or `max` it raises OutOfBounds instead.
+
+    A missing key counts as 0, and only such a one gets the `ttl`.
+    """
+    query = {"add": whole(n, "n"), "ttl": duration(ttl, "ttl"), **bounds(min, max)}
+    request = Request(Kind.WRITE, "POST", path_of("/kv/", key), query, headers=precondition(if_revision))
+    reply = await call(self._transport, request, await self._transport.deadline(timeout))
+    try:
+        return int(reply.response.body)
+    except ValueError:
+        raise reply.unexpected("does not answer with a number") from None
+
+
+async def touch(self: BaseClient, key: str, *, timeout: Seconds | None = None) -> bool:
+    """Restarts the TTL of a key, and returns whether the key exists. One without a TTL raises the code no_lease."""
+    request = Request(Kind.READ, "POST", path_of("/kv/", key), {"touch": 1})
+    return await find(self._transport, request, await self._transport.deadline(timeout)) is not None
+
+
+async def delete(self: BaseClient, key: str, *, if_revision: int | None = None, timeout: Seconds | None = None) -> bool:
+    """Deletes a key, and returns whether it existed."""
+    request = Request(Kind.WRITE, "DELETE", path_of("/kv/", key), headers=precondition(if_revision))
+    return await find(self._transport, request, await self._transport.deadline(timeout)) is not None
+
+
+async def delete_prefix(self: BaseClient, prefix: str, *, timeout: Seconds | None = None) -> int:
+    """Deletes the keys with a prefix, which must not be empty, and returns their number.
+
+    A delete that needs several revisions takes no idempotency key, so it is not retried once it may have begun.
+    """
+    deadline, query = await self._transport.deadline(timeout), {"prefix": prefix}
+    try:
+        reply = await call(self._transport, Request(Kind.WRITE, "DELETE", "/kv/", query), deadline)
+    except Error as error:
+        if error.code != "too_many_changes":
+            raise
+        reply = await call(self._transport, Request(Kind.UNREPEATABLE, "DELETE", "/kv/", query), deadline)
+    return int(reply.json()["deleted"])
+
+
+async def txn(self: BaseClient, conditions: Iterable[Condition], then: Iterable[Operation],
+              otherwise: Iterable[Operation] = (), *, timeout: Seconds | None = None) -> TxnResult:
+    """Runs `then` if all conditions hold, and else `otherwise`, in one revision.
+
+    dkv.compare makes conditions, and dkv.put, dkv.add, dkv.get and dkv.delete make operations.
+    """
+    request = request_of([*conditions], [*then], [*otherwise])
+    return result_of((await call(self._transport, request, await self._transport.deadline(timeout))).json())

@@ -1,0 +1,124 @@
+"""A request, its reply, and what the failure of one attempt means."""
+from __future__ import annotations
+
+import enum
+import json
+import math
+import re
+import urllib.parse
+from dataclasses import dataclass, field
+from typing import Any
+
+from ._cluster import Binding
+from ._connection import Connection, Response
+from ._data import to_bytes
+from ._endpoint import Node
+from ._errors import Error, Unavailable
+from ._wait import Waiter
+
+TRANSIENT = {408, 429, 500, 502, 503, 504}
+# The code says that another cluster has, or may have, taken the place of the client's.
+REPLACED = "cluster_replaced"
+# A node of 0.10 refuses the requests that it does not know with these codes, and with these words in the detail.
+UNKNOWN_TO_OLDER_NODES = {
+    "method_not_allowed": "",
+    "bad_query": r'^"(from|to|reverse)" is not known here',
+    "bad_lease": '"keep" is not a lease id',
+    "unknown_field": r"\.(add|from|to)(_b64)?: there is no such field",
+    "wrong_type": r"^if\[\d+\]\.value: it is a number",
+}
+
+
+class Kind(enum.Enum):
+    READ = enum.auto()
+    STREAM = enum.auto()
+    WRITE = enum.auto()  # It gets an idempotency key.
+    IDEMPOTENT = enum.auto()  # This write needs none.
+    UNREPEATABLE = enum.auto()  # This write takes none.
+
+
+def escape(value: object) -> str:
+    return urllib.parse.quote_from_bytes(value if isinstance(value, bytes) else to_bytes(str(value)), safe="")
+
+
+@dataclass
+class Request:
+    kind: Kind
+    method: str
+    path: str
+    query: dict[str, Any] = field(default_factory=dict)
+    body: bytes | None = None
+    headers: dict[str, str] = field(default_factory=dict)
+    wait: float = 0  # The node may hold the request for so long.
+    attempt_timeout: float | None = None
+    waiter: Waiter | None = None
+    # It keeps a lease, a lock or a watch going. So it is repeated after 401, which must be safe under another token,
+    # and it does not queue behind the program's calls.
+    is_upkeep: bool = False
+    binding: Binding | None = None
+    doubted_at: float = -math.inf  # Earlier checks of the cluster do not hold for it.
+    token: str = ""  # The last attempt was sent with it.
+    was_sent: bool = False
+    may_have_applied: bool = False
+    checked_at: dict[Node, float] = field(default_factory=dict)  # These hold on other connections of this call.
+
+    def target(self) -> str:
+        query = "&".join([f"{name}={escape(value)}" for name, value in self.query.items() if value is not None])
+        return f"{self.path}?{query}" if query else self.path
+
+
+@dataclass
+class Reply:
+    node: Node
+    sent: float
+    response: Response
+    stream: Connection | None = None  # The caller reads the body of Kind.STREAM from it, and closes it.
+
+    def unexpected(self, lack: str) -> Error:
+        return Error(f"{self.node} {lack}; is it a dkv node?", may_have_applied=True)
+
+    def json(self) -> Any:
+        try:
+            return json.loads(self.response.body)
+        except ValueError:
+            raise self.unexpected("does not answer in JSON") from None
+
+    def revision(self) -> int:
+        # A proxy that can compress makes the ETag weak.
+        etag = self.response.header(b"etag").strip('W/"')
+        if not etag.isdecimal():
+            raise self.unexpected("names no revision")
+        return int(etag)
+
+
+class Failure(Exception):
+    """One attempt has failed. Without a response, its status is 0."""
+
+    def __init__(self, detail: str, is_uncertain: bool, status: int = 0, code: str = "", pause: float = 0) -> None:
+        super().__init__(detail)
+        self.is_uncertain, self.status, self.code, self.pause = is_uncertain, status, code, pause
+
+    @property
+    def is_rate_limit(self) -> bool:
+        """nginx limits the rate with 503, which then has no problem document."""
+        return self.status == 429 or (self.status == 503 and not self.code)
+
+    @property
+    def is_of_older_node(self) -> bool:
+        return self.code in UNKNOWN_TO_OLDER_NODES and bool(re.search(UNKNOWN_TO_OLDER_NODES[self.code], str(self)))
+
+
+def failure_of(response: Response) -> Failure:
+    status, retry_after = response.status, response.header(b"retry-after")
+    pause = int(retry_after) if status == 429 and retry_after.isdecimal() else 0
+    try:
+        problem = json.loads(response.body)
+        return Failure(problem["detail"], problem.get("outcome") == "unknown", status, str(problem["code"]), pause)
+    except (ValueError, KeyError, TypeError):
+        # A proxy has answered, and may have passed the request on.
+        return Failure(f"HTTP status {status}", status >= 500, status, "", pause)
+
+
+def is_replacement(error: Error) -> bool:
+    """Whether the cluster that a request was bound to is certainly gone."""
+    return error.code == REPLACED and not isinstance(error, Unavailable)
