@@ -93,33 +93,38 @@ static void members(struct service_backend *backend, struct cluster_view *view_o
 
 /* --- reads of the storage --- */
 
+enum read_kind { READ_GET, READ_SCAN, READ_SCAN_REVERSE };
+
 struct held_read {
     struct list link;
     struct dkv_read *read;
-    bool is_scan;
+    enum read_kind kind;
 };
 
-static int read_now(struct host_service *s, struct dkv_read *read, bool is_scan)
+static int read_now(struct host_service *s, struct dkv_read *read, enum read_kind kind)
 {
     struct dkv_reader reader = {.store = &s->host->store->base};
+    const struct dkv_storage_ops *ops = reader.store->ops;
 
     if (s->hooks.read_status != DKV_OK)
         return s->hooks.read_status;
     if (s->host->is_storage_away)
         return DKV_EUNAVAIL;
-    return is_scan ? reader.store->ops->scan(&reader, container_of(read, struct dkv_scan, read))
-                   : reader.store->ops->get(&reader, container_of(read, struct dkv_get, read));
+    if (kind == READ_GET)
+        return ops->get(&reader, container_of(read, struct dkv_get, read));
+    return (kind == READ_SCAN ? ops->scan : ops->scan_reverse)(
+        &reader, container_of(read, struct dkv_scan, read));
 }
 
-static int read_or_hold(struct dkv_reader *reader, struct dkv_read *read, bool is_scan)
+static int read_or_hold(struct dkv_reader *reader, struct dkv_read *read, enum read_kind kind)
 {
     struct host_service *s = container_of(reader->store, struct host_service, store);
     struct held_read *held;
 
-    if (!s->hooks.holds_reads && !(is_scan && s->hooks.holds_scans))
-        return read_now(s, read, is_scan);
+    if (!s->hooks.holds_reads && !(kind != READ_GET && s->hooks.holds_scans))
+        return read_now(s, read, kind);
     held = xmalloc(sizeof(*held));
-    *held = (struct held_read){.read = read, .is_scan = is_scan};
+    *held = (struct held_read){.read = read, .kind = kind};
     list_push(&s->reads, &held->link);
     return DKV_PENDING;
 }
@@ -138,7 +143,7 @@ bool host_service_complete_reads(struct host_service *s)
             struct dkv_op *op = &held->read->op;
 
             at = at->next;
-            op->done(op, s->is_stopping ? DKV_ECANCELED : read_now(s, held->read, held->is_scan));
+            op->done(op, s->is_stopping ? DKV_ECANCELED : read_now(s, held->read, held->kind));
             free(held);
         }
     }
@@ -152,12 +157,17 @@ static bool has_due_reads(const struct host_service *s)
 
 static int store_get(struct dkv_reader *reader, struct dkv_get *get)
 {
-    return read_or_hold(reader, &get->read, false);
+    return read_or_hold(reader, &get->read, READ_GET);
 }
 
 static int store_scan(struct dkv_reader *reader, struct dkv_scan *scan)
 {
-    return read_or_hold(reader, &scan->read, true);
+    return read_or_hold(reader, &scan->read, READ_SCAN);
+}
+
+static int store_scan_reverse(struct dkv_reader *reader, struct dkv_scan *scan)
+{
+    return read_or_hold(reader, &scan->read, READ_SCAN_REVERSE);
 }
 
 static int reader_open(struct dkv_store *store, struct event_base *base,
@@ -362,7 +372,8 @@ void host_service_open(struct host_service *s, const struct replica_config *conf
                                                      .reader_open = reader_open,
                                                      .reader_close = reader_close,
                                                      .get = store_get,
-                                                     .scan = store_scan};
+                                                     .scan = store_scan,
+                                                     .scan_reverse = store_scan_reverse};
     const uint64_t hash_key[2] = {5, 6};
     struct host *h = s->host;
     int status;
