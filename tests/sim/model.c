@@ -115,6 +115,7 @@ static void begin_timer(struct step *s, struct model_timer *timer, uint64_t numb
                                   .lives = timer->lives + 1,
                                   .deadline_ms = m->clock_ms + ttl_ms,
                                   .begun = s->after.revision,
+                                  .written = s->after.revision,
                                   .promised_us = m->requests[number].asked_us + 1000 * ttl_ms};
 }
 
@@ -139,19 +140,11 @@ static bool is_known(const struct world *w, uint64_t number)
     return number < w->model->requests_count;
 }
 
-static void expire(struct step *s, const struct kv_timer *named)
+static void end_timer(struct step *s, struct model_timer *timer, uint64_t number)
 {
     struct model *m = s->world->model;
-    uint64_t number = get_u64(named->id);
-    struct model_timer *timer;
 
-    if (!is_known(s->world, number))
-        return;
-    timer =
-        named->kind == KV_TIMER_LEASE ? &m->requests[number].lease : &m->requests[number].receipt;
-    if (!timer->exists || timer->deadline_ms >= m->clock_ms)
-        return;
-    if (named->kind == KV_TIMER_LEASE)
+    if (timer == &m->requests[number].lease)
         end_lease(s, number);
     else
         m->receipts--;
@@ -162,13 +155,48 @@ static void expire(struct step *s, const struct kv_timer *named)
     check_promise(s->world, s->node, timer, number);
 }
 
-static void renew(struct model *m, const struct kv_renewal *renewal)
+static void expire(struct step *s, const struct kv_timer *named)
 {
+    struct model *m = s->world->model;
+    uint64_t number = get_u64(named->id);
+    struct model_timer *timer;
+
+    if (!is_known(s->world, number))
+        return;
+    timer =
+        named->kind == KV_TIMER_LEASE ? &m->requests[number].lease : &m->requests[number].receipt;
+    if (timer->exists && timer->deadline_ms < m->clock_ms)
+        end_timer(s, timer, number);
+}
+
+static void shorten(struct step *s, uint64_t id, struct kv_downtime downtime)
+{
+    struct model *m = s->world->model;
+    struct model_timer *lease = &m->requests[id].lease;
+
+    if (!lease->exists || !m->requests[id].ends_when_empty || lease->written > downtime.revision)
+        return;
+    lease->written = s->after.revision;
+    for (uint32_t i = 0; i < MODEL_KEYS; i++) {
+        if (s->after.keys[i].lease == id && s->after.keys[i].is_lock)
+            return;
+    }
+    if (lease->deadline_ms >= m->clock_ms + downtime.ms && lease->deadline_ms > downtime.ms)
+        lease->deadline_ms -= downtime.ms;
+    else
+        end_timer(s, lease, id);
+}
+
+static void renew(struct step *s, const struct kv_renewal *renewal)
+{
+    const struct model *m = s->world->model;
     struct model_request *of = &m->requests[renewal->lease];
     uint64_t deadline_ms = m->clock_ms + of->ttl_ms + renewal->extra_ms;
 
-    if (of->lease.exists && deadline_ms > of->lease.deadline_ms)
-        of->lease.deadline_ms = deadline_ms;
+    if (!of->lease.exists || deadline_ms <= of->lease.deadline_ms)
+        return;
+    of->lease.deadline_ms = deadline_ms;
+    of->lease.written = s->after.revision;
 }
 
 /* --- transactions --- */
@@ -292,10 +320,14 @@ static struct kv_result apply(struct step *s, const struct kv_command *command)
     }
     for (size_t i = 0; command->op == KV_OP_RENEW && kv_renew_at(command, i, &renewal); i++) {
         if (is_known(s->world, renewal.lease))
-            renew(m, &renewal);
+            renew(s, &renewal);
     }
     for (size_t i = 0; command->op == KV_OP_EXPIRE && kv_expire_at(command, i, &timer); i++)
         expire(s, &timer);
+    for (size_t i = 0; command->op == KV_OP_SHORTEN && kv_expire_at(command, i, &timer); i++) {
+        if (is_known(s->world, kv_timer_lease(&timer)))
+            shorten(s, kv_timer_lease(&timer), kv_shorten_downtime(command));
+    }
     return (struct kv_result){.outcome = KV_OUTCOME_SUCCEEDED, .revision = s->after.revision};
 }
 

@@ -15,6 +15,7 @@ struct model_key {
     uint64_t created, revision, lease; /* all is 0 if the key is absent */
     uint32_t changes;
     uint8_t value;
+    bool is_lock;
 };
 
 /* The keys from an entry on. */
@@ -29,6 +30,7 @@ struct model_timer {
     uint32_t lives; /* how often it was created */
     uint64_t deadline_ms;
     uint64_t begun, ended;
+    uint64_t written;     /* the revision of its record */
     uint64_t promised_us; /* by model_now_us: it must not expire before */
     uint64_t expired_us;  /* likewise; 0: it has not */
 };

@@ -97,8 +97,12 @@ static unsigned put(struct model_run *run, const struct kv_txn_op *op)
         return refusal;
     if (key->revision == 0 && (op->flags & (KV_PUT_IGNORE_VALUE | KV_PUT_IGNORE_LEASE)) != 0)
         return KV_OUTCOME_NO_KEY;
-    if (key->revision == 0)
+    if (key->revision == 0) {
         key->created = run->after.revision;
+        key->is_lock = op->lease != 0 && kv_txn_takes_lock(run->txn);
+    } else if ((op->flags & KV_PUT_IGNORE_LEASE) == 0 && op->lease != key->lease) {
+        key->is_lock = false;
+    }
     key->revision = run->after.revision;
     key->changes++;
     if ((op->flags & KV_PUT_IGNORE_VALUE) == 0)
