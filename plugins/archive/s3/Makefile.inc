@@ -1,6 +1,6 @@
 # The unit test links the parts that need no server.
 s3_offline_sources = plugins/archive/s3/listing.c plugins/archive/s3/listing.h \
-    plugins/common/aws.h \
+    plugins/common/aws.h plugins/common/hex.h \
     plugins/archive/s3/credentials.c plugins/archive/s3/credentials.h \
     plugins/archive/s3/location.c plugins/archive/s3/location.h \
     plugins/archive/s3/provider.c plugins/archive/s3/provider.h \

@@ -4,11 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <curl/curl.h>
 #include <openssl/hmac.h>
 #include <openssl/sha.h>
 
-#define ALGORITHM  "AWS4-HMAC-SHA256"
-#define UNRESERVED "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~"
+#include "common/hex.h"
+
+#define ALGORITHM "AWS4-HMAC-SHA256"
 
 /* A string that is printed piece by piece. */
 struct text {
@@ -33,19 +35,13 @@ static char *text_end(struct text *t)
     return NULL;
 }
 
-static void to_hex(const uint8_t digest[SHA256_DIGEST_LENGTH], char hex_out[SIGN_HASH_SIZE])
-{
-    for (size_t i = 0; i < SHA256_DIGEST_LENGTH; i++)
-        snprintf(hex_out + 2 * i, 3, "%02x", digest[i]);
-}
-
 bool sign_hash(struct dkv_slice data, char hash_out[SIGN_HASH_SIZE])
 {
     uint8_t digest[SHA256_DIGEST_LENGTH];
 
     if (EVP_Digest(data.data, data.len, digest, NULL, EVP_sha256(), NULL) != 1)
         return false;
-    to_hex(digest, hash_out);
+    (void)hex_format(digest, sizeof(digest), hash_out);
     return true;
 }
 
@@ -57,15 +53,17 @@ char *sign_query(const struct sign_field *parameters)
     if (!text_begin(&t))
         return NULL;
     for (const struct sign_field *p = parameters; p->name != NULL; p++) {
+        char *value;
+
         if (p->value[0] == '\0')
             continue;
-        fprintf(t.stream, "%s%s=", separator, p->name);
-        for (const char *c = p->value; *c != '\0'; c++) {
-            if (strchr(UNRESERVED, *c) != NULL)
-                fputc(*c, t.stream);
-            else
-                fprintf(t.stream, "%%%02X", (unsigned char)*c);
+        value = curl_easy_escape(NULL, p->value, 0);
+        if (value == NULL) {
+            free(text_end(&t));
+            return NULL;
         }
+        fprintf(t.stream, "%s%s=%s", separator, p->name, value);
+        curl_free(value);
         separator = "&";
     }
     return text_end(&t);
@@ -121,7 +119,7 @@ static bool chain_hmacs(const char *secret, const char *const *messages,
         key_len = sizeof(digest);
     }
     OPENSSL_cleanse(key, sizeof(key));
-    to_hex(digest, signature_out);
+    (void)hex_format(digest, sizeof(digest), signature_out);
     return ok;
 }
 
