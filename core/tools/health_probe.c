@@ -176,8 +176,9 @@ int health_probe(struct conf *conf, struct dkv_error *err)
     struct transport *transport;
     int fd = -1, status = transport_open(conf, settings->http.transport, &transport, err);
 
-    if (status == DKV_EPERM && strstr(err->text, strerror(EACCES)) != NULL)
-        return dkv_error_wrap(err, "the node was not asked; run this as the user that runs dkvd");
+    if (status == DKV_EPERM)
+        return dkv_error_wrap(err, "the node was not asked; run this as the user that runs dkvd, "
+                                   "or correct the permissions");
     if (status != DKV_OK)
         return dkv_error_wrap(err,
                               "the node was not asked, because its files are wrong; it may run "
