@@ -141,24 +141,6 @@ static int exit_of(long status, const char *code)
     return status == 412 ? CTL_CONDITION : CTL_FAILED;
 }
 
-/* A node's advice names requests, and the user has commands. */
-static void name_commands(struct verdict *verdict)
-{
-    static const char *const names[][2] = {{"GET /cluster/members", "\"dkvctl members\""},
-                                           {"GET /cluster", "\"dkvctl status\""},
-                                           {"POST /leases", "\"dkvctl lease grant\""},
-                                           {"?force=yes", "--force"}};
-
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        struct verdict old = *verdict;
-        const char *at = strstr(old.text, names[i][0]);
-
-        if (at != NULL && at[strlen(names[i][0])] != '/')
-            explain(verdict, "%.*s%s%s", (int)(at - old.text), old.text, names[i][1],
-                    at + strlen(names[i][0]));
-    }
-}
-
 static void judge_problem(const struct evidence *evidence, struct verdict *verdict)
 {
     const char *code = field_text(evidence->json, "code");
@@ -182,9 +164,11 @@ static void judge_problem(const struct evidence *evidence, struct verdict *verdi
                 "the node does not know this request: it is older than dkvctl %s, or the "
                 "endpoint has a wrong path",
                 PACKAGE_VERSION);
+    else if (strcmp(code, "bad_lease") == 0)
+        explain(verdict, "%s: %s; \"dkvctl lease list\" shows the ids",
+                field_text(evidence->json, "title"), detail);
     else
         explain(verdict, "%s: %s", field_text(evidence->json, "title"), detail);
-    name_commands(verdict);
     /* A title begins a sentence, unless its first word is a name such as Idempotency-Key. */
     if (isupper((unsigned char)verdict->text[0]) &&
         strspn(verdict->text + 1, "abcdefghijklmnopqrstuvwxyz") == strcspn(verdict->text + 1, " :"))

@@ -90,6 +90,9 @@ static int change(struct ctl *ctl, struct call *call, json_t *body)
     if (exit == CTL_OK) {
         target_show(ctl);
         print_members(ctl, call->json);
+    } else if (exit == CTL_NOT_FOUND || exit == CTL_UNKNOWN ||
+               call_failed_with(call, "not_possible")) {
+        say("\"dkvctl members\" shows the members, and who asks to join.");
     }
     call_fini(call);
     return exit;

@@ -192,7 +192,7 @@ static bool spares_quorum(struct call *call, const struct revoked *set)
         return true;
     reply_problem(call, &problem_majority,
                   "nothing was revoked, because the quorum needs a node with one of these "
-                  "certificates; give it a new one first, or add ?force=yes");
+                  "certificates; give it a new one first, or add ?force=yes (in dkvctl, --force)");
     return false;
 }
 
