@@ -1,7 +1,7 @@
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/clock.h"
+#include "base/text.h"
 #include "cli/commands/commands.h"
 #include "cli/ctl/target.h"
 #include "cli/init/recoverable.h"
@@ -27,34 +27,42 @@ static void take_target(struct client *client, const json_t *survey, const json_
     }
 }
 
-/* A name that stands alone in quotes only mentions the command. */
-static void complete_command(const struct ctl *ctl, json_t *texts, const char *name)
+static void add_command(const struct ctl *ctl, json_t *lines, const char *name)
 {
-    char *command = target_command(ctl, name, NULL), bare[64];
-    size_t len = (size_t)snprintf(bare, sizeof(bare), "dkvctl %s", name);
+    char *command = target_command(ctl, name, NULL);
 
-    FOR_EACH_JSON (item, texts) {
-        const char *text = json_is_string(item) ? json_string_value(item) : "";
-        const char *at = strstr(text, bare);
-        json_t *completed = NULL;
-
-        if (at != NULL && at[len] != '"')
-            completed = json_sprintf("%.*s%s%s", (int)(at - text), text, command, at + len);
-        if (completed != NULL)
-            json_array_set_new(texts, item_index, completed);
-    }
+    text_make_utf8(command);
+    json_object_set_new(lines, name, json_string(command));
     free(command);
 }
 
-/* Neither the nodes nor the report know the flags that reach their cluster. */
-static void complete_commands(const struct ctl *ctl, json_t *report)
+static bool offers_takeover(const json_t *survey)
 {
-    complete_command(ctl, json_object_get(report, "next_steps"), "members add");
-    complete_command(ctl, json_object_get(report, "next_steps"), "members replace");
-    complete_command(ctl, json_object_get(report, "warnings"), "archive takeover");
+    FOR_EACH_JSON (node, json_object_get(survey, "nodes")) {
+        if (field_is_true(json_object_get(node, "archive"), "offers_takeover"))
+            return true;
+    }
+    return false;
 }
 
-static int show(struct ctl *ctl, const json_t *survey)
+/* The flags that reach the cluster follow from a first report, so this makes a second one. */
+static json_t *report_with_commands(const struct ctl *ctl, json_t *survey)
+{
+    json_t *lines = json_object(), *report;
+
+    add_command(ctl, lines, "members add");
+    add_command(ctl, lines, "members replace");
+    add_command(ctl, lines, "archive takeover");
+    json_object_set_new(survey, "commands", lines);
+    report = report_make(survey);
+    if (offers_takeover(survey))
+        json_array_append_new(json_object_get(report, "next_steps"),
+                              json_sprintf("If the warning calls for a takeover, run: %s",
+                                           field_text(lines, "archive takeover")));
+    return report;
+}
+
+static int show(struct ctl *ctl, json_t *survey)
 {
     int exit = survey_check(survey);
     json_t *report;
@@ -64,14 +72,16 @@ static int show(struct ctl *ctl, const json_t *survey)
     if (exit != CTL_OK)
         return exit;
     report = report_make(survey);
-    recoverable_add_warning(ctl, report);
     take_target(&ctl->client, survey, report);
-    if (ctl->output == OUTPUT_JSON) {
-        print_json(report);
-    } else {
-        complete_commands(ctl, report);
-        report_print(report, ctl->output == OUTPUT_RAW);
+    if (ctl->output == OUTPUT_TABLE) {
+        json_decref(report);
+        report = report_with_commands(ctl, survey);
     }
+    recoverable_add_warning(ctl, report);
+    if (ctl->output == OUTPUT_JSON)
+        print_json(report);
+    else
+        report_print(report, ctl->output == OUTPUT_RAW);
     exit = field_is(report, "health", "healthy") ? CTL_OK : CTL_UNHEALTHY;
     json_decref(report);
     return exit;

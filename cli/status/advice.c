@@ -390,6 +390,7 @@ static void advise_on_unused_space(struct advice *advice, const json_t *row)
 static void advise_on_strangers(struct advice *advice)
 {
     const json_t *joining = json_object_get(advice->survey, "joining");
+    const json_t *commands = json_object_get(advice->survey, "commands");
 
     for (size_t i = 0; i < json_array_size(advice->nodes); i++) {
         const json_t *conflict = json_object_get(json_array_get(advice->nodes, i), "conflict");
@@ -401,9 +402,12 @@ static void advise_on_strangers(struct advice *advice)
     }
     for (size_t i = 0; i < json_array_size(joining); i++) {
         const char *name = field_text(json_array_get(joining, i), "name");
+        bool is_member = field_find_named(advice->rows, name) != NULL;
+        const char *command = field_text(commands, is_member ? "members replace" : "members add");
+        const char *bare = is_member ? "dkvctl members replace" : "dkvctl members add";
 
-        add(advice->steps, "%s asks to join. To let it in, run \"dkvctl members %s %s\".", name,
-            field_find_named(advice->rows, name) != NULL ? "replace" : "add", name);
+        add(advice->steps, "%s asks to join. To let it in, run \"%s %s\".", name,
+            commands != NULL ? command : bare, name);
     }
 }
 

@@ -8,7 +8,10 @@
  *   joining    the nodes that ask to join
  *   failures   {endpoint, error, is_silent, is_refusal, is_foreign} for each address that gave no
  *              such answer, and "name" if it is a member's.  A refusal shows that dkvd runs there.
- *              A foreign node has another cluster.name than the client accepts. */
+ *              A foreign node has another cluster.name than the client accepts.
+ *
+ * For a report, the caller may add "commands", which has the command lines of "members add" and
+ * "members replace" for this cluster. */
 #ifndef CLI_STATUS_SURVEY_H
 #define CLI_STATUS_SURVEY_H
 

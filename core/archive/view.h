@@ -29,6 +29,7 @@ const char *archive_next_step(enum archive_answer answer);
 struct archive_view {
     bool is_on;
     bool is_writer;
+    bool has_vanished; /* The writer has found it empty, although it had this cluster's data. */
     enum archive_answer answer;
     uint64_t interval_us;                /* archive.interval */
     uint64_t revision;                   /* the newest that can be extracted; 0: none is known */
@@ -45,6 +46,13 @@ static inline bool archive_is_behind(const struct archive_view *view)
     enum { UPLOAD_GRACE_US = 60 * 1000 * 1000 };
 
     return view->lag_us > view->interval_us + UPLOAD_GRACE_US;
+}
+
+/* Whether the error or the next step offers a takeover. */
+static inline bool archive_offers_takeover(const struct archive_view *view)
+{
+    return view->has_vanished || view->answer == ARCHIVE_CONTESTED ||
+           view->answer == ARCHIVE_INACCESSIBLE;
 }
 
 #endif

@@ -21,14 +21,14 @@ json_t *archive_describe(const struct archive_view *view)
 {
     if (!view->is_on)
         return json_null();
-    return json_pack("{sb so sI sb sI so so so so ss?}", "writer", view->is_writer, "revision",
-                     number_or_null(view->revision), "lag_ms", (json_int_t)(view->lag_us / 1000),
-                     "behind", archive_is_behind(view), "backlog_bytes",
-                     (json_int_t)view->backlog_bytes, "base_revision",
-                     number_or_null(view->base_revision), "base_time",
-                     view->base_time_s == 0 ? json_null() : snapshot_time(view->base_time_s),
-                     "error", snapshot_text(view->error), "recoverable",
-                     describe_answer(view->answer), "next_step", archive_next_step(view->answer));
+    return json_pack(
+        "{sb so sI sb sI so so so so ss? sb}", "writer", view->is_writer, "revision",
+        number_or_null(view->revision), "lag_ms", (json_int_t)(view->lag_us / 1000), "behind",
+        archive_is_behind(view), "backlog_bytes", (json_int_t)view->backlog_bytes, "base_revision",
+        number_or_null(view->base_revision), "base_time",
+        view->base_time_s == 0 ? json_null() : snapshot_time(view->base_time_s), "error",
+        snapshot_text(view->error), "recoverable", describe_answer(view->answer), "next_step",
+        archive_next_step(view->answer), "offers_takeover", archive_offers_takeover(view));
 }
 
 void archive_add_metrics(struct exposition *to, const struct archive_view *view)

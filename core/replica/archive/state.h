@@ -233,6 +233,8 @@ struct archive_name writer__new_name(struct replica *r, enum archive_kind kind, 
 void survey__begin(struct replica *r);
 /* The archive's last entry, as the last plan has found it, is not in this log. */
 bool survey__finds_other_history(const struct replica *r);
+/* Whether the last survey has found no object, although the archive had this cluster's data. */
+bool survey__finds_it_vanished(const struct replica *r);
 
 /* verdict.c */
 /* Prepares inquiry.cluster for a new plan. */
