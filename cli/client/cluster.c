@@ -175,6 +175,22 @@ static bool judge_identity(struct client *client, struct call *call)
     return true;
 }
 
+static uint64_t limit_of(const json_t *node, const char *name)
+{
+    uint64_t limit = field_u64(json_object_get(node, "limits"), name);
+
+    return limit != 0 ? limit : UINT64_MAX;
+}
+
+static struct limits limits_of(const json_t *node)
+{
+    return (struct limits){.key_bytes = limit_of(node, "key_bytes"),
+                           .value_bytes = limit_of(node, "value_bytes"),
+                           .txn_operations = limit_of(node, "txn_operations"),
+                           .txn_bytes = limit_of(node, "txn_bytes"),
+                           .txn_syntax_bytes = limit_of(node, "txn_syntax_bytes")};
+}
+
 bool cluster_judge_check(struct client *client, struct call *call)
 {
     /* The members are asked for their own sake, and the caller compares their identities. */
@@ -194,6 +210,7 @@ bool cluster_judge_check(struct client *client, struct call *call)
         client->cluster.endpoint = *call->endpoint;
         client->cluster.is_checked = true;
         client->cluster.missed_us = 0;
+        client->cluster.limits = limits_of(call->json);
     }
     return true;
 }
@@ -278,6 +295,17 @@ int client_identify_cluster(struct client *client)
         return CTL_OK;
     if (client_try(client, &call) != CTL_OK && insists(client))
         exit = call_report(&call);
+    call_fini(&call);
+    return exit;
+}
+
+int client_learn_limits(struct client *client)
+{
+    struct call call = {0};
+    int exit;
+
+    client_keep_cluster(client);
+    exit = client->cluster.is_checked ? CTL_OK : client_do(client, &call);
     call_fini(&call);
     return exit;
 }

@@ -5,7 +5,7 @@
 #include "cli/client/client.h"
 #include "kv/files/footprint.h"
 
-/* The record that tests one of the cluster's limits. */
+/* The record that comes closest to one of the cluster's limits. */
 struct extreme {
     struct buf key;
     size_t value_len;

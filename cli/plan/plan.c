@@ -34,6 +34,15 @@ void plan_encode_operation(struct buf *to, const struct plan_step *step)
     buf_add_text(to, "\"}}");
 }
 
+static void note_largest(struct plan *plan, size_t value_bytes)
+{
+    if (value_bytes <= plan->largest.value_bytes)
+        return;
+    plan->largest.index = plan_size(plan) - (plan->deletes_last ? plan->counts[PLAN_DELETE] : 0);
+    plan->largest.offset = ftello(plan->steps);
+    plan->largest.value_bytes = value_bytes;
+}
+
 int plan_add(struct plan *plan, const struct plan_step *step)
 {
     FILE *spool =
@@ -48,6 +57,7 @@ int plan_add(struct plan *plan, const struct plan_step *step)
     header.body_bytes = step->key.len * 4 / 3 + plan->operation.len + PUNCTUATION_BYTES;
     if (step->action != PLAN_DELETE)
         (void)snprintf(header.lease, sizeof(header.lease), "%s", step->lease);
+    note_largest(plan, value.len);
     plan->counts[step->action]++;
     plan->bytes += header.body_bytes;
     plan->key_bytes += step->key.len;
@@ -57,7 +67,7 @@ int plan_add(struct plan *plan, const struct plan_step *step)
     return CTL_OK;
 }
 
-int plan_rewind(struct plan *plan)
+int plan_rewind(const struct plan *plan)
 {
     if (!spool_rewind(plan->steps) || !spool_rewind(plan->last_steps))
         return spool_report("the changes");
@@ -77,6 +87,25 @@ int plan_read(const struct plan *plan, uint64_t index, struct spooled_step *step
         return CTL_OK;
     return say_error(CTL_FAILED, "cannot read the changes back from %s: %s", spool_directory(),
                      strerror(errno));
+}
+
+int plan_read_largest_first(const struct plan *plan, uint64_t index, struct spooled_step *step_out)
+{
+    uint64_t largest = plan->largest.index;
+    int exit = CTL_OK;
+
+    if (largest > 0 && index == 0) {
+        if (fseeko(plan->steps, plan->largest.offset, SEEK_SET) != 0)
+            return spool_report("the changes");
+        exit = plan_read(plan, largest, step_out);
+        return exit == CTL_OK ? plan_rewind(plan) : exit;
+    }
+    /* The spool has reached the step that went first, so it is skipped. */
+    if (largest > 0 && index == largest + 1)
+        exit = plan_read(plan, largest, step_out);
+    if (exit != CTL_OK)
+        return exit;
+    return plan_read(plan, index > 0 && index <= largest ? index - 1 : index, step_out);
 }
 
 void plan_fini(struct plan *plan)

@@ -13,13 +13,14 @@
 /* A cluster with the default limits takes such a batch. */
 enum { BATCH_STEPS = 128, BATCH_BYTES = 2 << 20, BODY_BYTES_MAX = 8 << 20 };
 
-/* What the operation and the revision of a step take outside their string values at most. */
-enum { STEP_SYNTAX_BYTES = 64 };
+/* What the condition and the operation of a step take outside their string values at most. */
+enum { STEP_SYNTAX_BYTES = 96 };
 
 struct applier {
     struct ctl *ctl;
     const struct plan *plan;
     struct applied *result;
+    bool is_one_transaction;
     bool is_atomic;             /* It writes all steps or none. */
     struct spooled_step *steps; /* those that are read and not done */
     size_t count, bytes;
@@ -126,31 +127,19 @@ static uint64_t replaced_bytes(const struct plan *plan)
     return plan->key_bytes + plan->old_value_bytes + plan_size(plan) * RECORD_OVERHEAD_BYTES;
 }
 
-/* The cluster and proxies have limits, so a read of the same shape and length finds out. */
 int plan_fits_one_transaction(struct ctl *ctl, const struct plan *plan, bool *fits_out)
 {
-    struct dkv_slice key = plan->prefix.len > 0 ? plan->prefix : slice_of("a");
-    struct applier a = {.ctl = ctl};
+    const struct limits *limits = &ctl->client.cluster.limits;
+    uint64_t steps = plan_size(plan);
     int exit;
 
-    *fits_out = plan_size(plan) <= 1;
-    if (*fits_out || plan_size(plan) > KV_CHANGE_KEYS_MAX || plan->bytes > BODY_BYTES_MAX ||
+    *fits_out = steps <= 1;
+    if (*fits_out || steps > KV_CHANGE_KEYS_MAX || plan->bytes > BODY_BYTES_MAX ||
         replaced_bytes(plan) > KV_CHANGE_BYTES_MAX)
         return CTL_OK;
-    for (uint64_t i = 1; i < plan_size(plan); i++)
-        add_condition(&a.body, key, 0, i == 1);
-    /* A body has a lower limit outside its strings, so most of the padding is a value. */
-    buf_addf(&a.body, "%*s", (int)plan_size(plan) * STEP_SYNTAX_BYTES, "");
-    buf_add_text(&a.body, ",{\"key_b64\":\"");
-    text_add_base64(&a.body, key.data, key.len);
-    buf_add_text(&a.body, "\",\"value_b64\":\"");
-    while (a.body.len < plan->bytes)
-        buf_add_text(&a.body, "AAAA");
-    buf_add_text(&a.body, "\"}]}");
-    *fits_out = post(&a, REPEAT_ALWAYS) == CTL_OK;
-    exit = is_too_large(&a.call) ? CTL_OK : call_report(&a.call);
-    call_fini(&a.call);
-    buf_fini(&a.body);
+    exit = client_learn_limits(&ctl->client);
+    *fits_out = steps <= limits->txn_operations && plan->bytes <= limits->txn_bytes &&
+                steps * STEP_SYNTAX_BYTES <= limits->txn_syntax_bytes;
     return exit;
 }
 
@@ -220,6 +209,12 @@ static int handle_refusal(struct applier *a, size_t count)
 {
     bool lacks_lease = call_failed_with(&a->call, "lease_not_found");
 
+    if (a->is_one_transaction && count > 1 && count == plan_size(a->plan) &&
+        is_too_large(&a->call)) {
+        say("One transaction is not possible: %s.", a->call.verdict.text);
+        a->result->needs_several = true;
+        return CTL_LIMIT;
+    }
     if (count > 1 && !a->is_atomic && (lacks_lease || is_too_large(&a->call))) {
         a->width = count / 2;
         return CTL_OK;
@@ -267,7 +262,9 @@ static int read_step(struct applier *a, uint64_t index)
     int exit;
 
     *step = (struct spooled_step){0};
-    exit = plan_read(a->plan, index, step);
+    /* If a proxy refuses a value for its size, that must happen before anything is written. */
+    exit = a->is_one_transaction ? plan_read(a->plan, index, step)
+                                 : plan_read_largest_first(a->plan, index, step);
     a->bytes += step->header.body_bytes;
     return exit;
 }
@@ -280,6 +277,7 @@ int plan_write(struct ctl *ctl, const struct plan *plan, bool is_one_transaction
     struct applier a = {.ctl = ctl,
                         .plan = plan,
                         .result = result_out,
+                        .is_one_transaction = is_one_transaction,
                         .is_atomic = is_one_transaction && plan->stops_at_conflict};
     struct progress progress;
     int exit = CTL_OK;
@@ -299,5 +297,5 @@ int plan_write(struct ctl *ctl, const struct plan *plan, bool is_one_transaction
     free(a.steps);
     call_fini(&a.call);
     buf_fini(&a.body);
-    return exit;
+    return result_out->needs_several ? plan_rewind(plan) : exit;
 }

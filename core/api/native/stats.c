@@ -4,12 +4,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/json_large.h"
 #include "api/rest/reply.h"
 #include "api/rest/routes.h"
 #include "base/mem.h"
 #include "base/shown_conf.h"
+#include "base/slice.h"
 #include "base/slowlog.h"
 #include "replica/stats.h"
+#include "service/txn/txn.h"
 
 static json_t *milliseconds(uint64_t us)
 {
@@ -78,6 +81,19 @@ static json_t *archive_fingerprints(const struct archive_fingerprints *all)
         json_array_append_new(keys, json_string(all->keys[i]));
     return json_pack("{ss ss? so}", "location", all->location, "credentials",
                      all->credentials[0] != '\0' ? all->credentials : NULL, "keys", keys);
+}
+
+json_t *stats_limits(const struct api *api)
+{
+    uint64_t txn_bytes = route_body_max(api, route_find(slice_of("/txn")));
+    struct http_config http;
+
+    http_config_init(&http);
+    return json_pack("{so so so so so}", "key_bytes", json_u64(service_key_max(api->service)),
+                     "value_bytes", json_u64(service_value_max(api->service)), "txn_operations",
+                     json_u64(service_txn_list_max(api->service)), "txn_bytes",
+                     json_u64(txn_bytes < http.body_max ? txn_bytes : http.body_max),
+                     "txn_syntax_bytes", json_u64(JSON_LARGE_REST_BYTES_MAX));
 }
 
 void stats_add_to_node(json_t *body, const struct service *service, const struct node_view *view)

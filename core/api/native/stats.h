@@ -8,6 +8,8 @@
 
 /* Adds the measured fields of GET /node. */
 void stats_add_to_node(json_t *body, const struct service *service, const struct node_view *view);
+/* Gives its field "limits". */
+json_t *stats_limits(const struct api *api);
 
 /* health.c: the checks of /readyz that need no other node. */
 void health_each_check(struct call *call, void (*each)(void *ctx, const char *name, bool is_ok),
