@@ -85,6 +85,8 @@ static void offer_values(struct buf *to, const char *typed, size_t kept, int id)
         buf_add_text(to, ":files\n");
     else if (id >= 0 && flags[id].type == TYPE_CHOICE)
         offer_choices(to, typed, kept, flags[id].value);
+    else if (id == FLAG_LEASE)
+        offer_choices(to, typed, kept, "keep");
 }
 
 static void offer_flags(struct buf *to, const char *typed, const struct command *command)

@@ -1,5 +1,6 @@
 #include "cli/args/parse.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -119,6 +120,17 @@ const struct command *args_find_command(const char *const *words, size_t count, 
 
 /* --- flags --- */
 
+const char *args_parse_signed(const char *text, int64_t *number_out)
+{
+    const char *digits = text + (text[0] == '-' || text[0] == '+');
+
+    if (digits[0] == '\0' || digits[strspn(digits, "0123456789")] != '\0')
+        return "is not a whole number";
+    errno = 0;
+    *number_out = strtoll(text, NULL, 10);
+    return errno == 0 ? NULL : "does not fit into a signed 64-bit number";
+}
+
 static bool set_choice(struct args *args, int id, const char *origin)
 {
     const char *text = args->text[id], *choice = flags[id].value;
@@ -169,10 +181,16 @@ static bool set_flag(struct args *args, int id, const char *text, const char *or
     case TYPE_FILE:
         wrong = text[0] == '\0' ? "is empty" : NULL;
         break;
+    case TYPE_BOUND:
+        break;
     case TYPE_CHOICE:
         return set_choice(args, id, origin);
     case TYPE_NUMBER:
         wrong = text[0] == '-' ? "is negative" : units_parse_int(text, &number);
+        args->number[id] = (uint64_t)number;
+        break;
+    case TYPE_SIGNED:
+        wrong = args_parse_signed(text, &number);
         args->number[id] = (uint64_t)number;
         break;
     case TYPE_DURATION:
@@ -334,7 +352,8 @@ static bool refuse_command(struct args *args)
         {"set", "put"},     {"delete", "del"},           {"rm", "del"},
         {"ls", "list"},     {"backup", "snapshot save"}, {"restore", "snapshot restore"},
         {"keys", "list"},   {"member", "members"},       {"leases", "lease list"},
-        {"info", "status"}, {"tokens", "token list"}};
+        {"info", "status"}, {"tokens", "token list"},    {"incr", "add"},
+        {"decr", "add"}};
     const char *word = args->operands[0];
     struct suggest suggest = {.word = word};
     char typed[128];

@@ -27,6 +27,9 @@ struct args {
 bool args_parse(struct args *args, const char *const *words, size_t count);
 void args_fini(struct args *args);
 
+/* Reads a decimal int64_t, which may have a sign.  Returns NULL, or what is wrong with the text. */
+const char *args_parse_signed(const char *text, int64_t *number_out);
+
 /* Without a command, only the global flags count. */
 bool command_takes(const struct command *command, int flag);
 /* The flag that a word such as --ttl=5s or -o names, or -1.  It prefers those of the command. */

@@ -10,7 +10,9 @@ const char *const exit_meanings[CTL_EXIT_COUNT] = {
     [CTL_FAILED] = "Failed for another reason.",
     [CTL_USAGE] = "The command line is wrong.",
     [CTL_NOT_FOUND] = "There is no such key, lease, member, token, user or role.",
-    [CTL_CONDITION] = "A condition failed, the lock is taken, or diff has found differences.",
+    [CTL_CONDITION] =
+        "A condition failed, the lock is taken, add or touch is not possible for the key, "
+        "or diff has found differences.",
     [CTL_UNHEALTHY] = "The cluster is unhealthy.",
     [CTL_UNREACHABLE] = "No endpoint of the cluster can be reached, or TLS failed.",
     [CTL_UNKNOWN] = "The write may or may not have taken effect.",
@@ -33,6 +35,19 @@ const struct command commands[] = {
      .details = "Without VALUE it reads standard input, which must not be empty. Write -- before "
                 "a key or value that begins with a dash. -o raw prints the new revision.",
      .example = "dkvctl put --ttl 30s services/web 192.0.2.7:80"},
+    {.name = "add", .operands = "KEY [N]", .run = run_add,
+     .flags = FLAGS(FLAG_MIN, FLAG_MAX, FLAG_ADD_TTL),
+     .summary = "Add to the number in a key, and print the result",
+     .details = "N is 1 unless it is given, and may be negative. A missing key counts as 0. The add "
+                "is atomic, and happens once even if it is retried. If the result would pass a "
+                "bound or 64 bits, or the value is no number, nothing changes, and the exit code "
+                "is 4.",
+     .example = "dkvctl add --min 0 stock/42 -1"},
+    {.name = "touch", .operands = "KEY", .run = run_touch,
+     .summary = "Start the TTL of a key again",
+     .details = "It renews the key's lease, and makes no revision. The exit code is 3 if the key "
+                "does not exist, and 4 if it has no lease or is a lock.",
+     .example = "dkvctl touch sessions/abc"},
     {.name = "del", .operands = "KEY", .run = run_del,
      .flags = FLAGS(FLAG_PREFIX, FLAG_ALL, FLAG_IF_REVISION),
      .summary = "Delete a key, or all keys with a prefix",
@@ -40,12 +55,14 @@ const struct command commands[] = {
                 "or 32 MiB takes several revisions.",
      .example = "dkvctl del --prefix cache/"},
     {.name = "list", .operands = "[PREFIX]", .run = run_list,
-     .flags = FLAGS(FLAG_VALUES, FLAG_SEPARATOR, FLAG_LIMIT, FLAG_STALE, FLAG_REVISION, FLAG_TIME),
+     .flags = FLAGS(FLAG_VALUES, FLAG_SEPARATOR, FLAG_FROM, FLAG_TO, FLAG_REVERSE, FLAG_LIMIT,
+                    FLAG_STALE, FLAG_REVISION, FLAG_TIME),
      .summary = "List keys in byte order",
      .details = "The list shows one revision, however long it is. With --separator, -o json "
                 "has \"prefix\" instead of \"key\" for each group of keys.",
      .example = "dkvctl list --values services/"},
-    {.name = "count", .operands = "[PREFIX]", .run = run_count, .flags = FLAGS(FLAG_STALE),
+    {.name = "count", .operands = "[PREFIX]", .run = run_count,
+     .flags = FLAGS(FLAG_FROM, FLAG_TO, FLAG_STALE),
      .summary = "Count keys"},
 
     {.group = "Settings",
@@ -125,7 +142,8 @@ const struct command commands[] = {
     {.name = "txn", .operands = "[FILE]", .run = run_txn,
      .summary = "Run a transaction",
      .details = "It reads the JSON of POST /txn from FILE or standard input. The exit code is 4 "
-                "if the conditions failed, and the else branch ran.",
+                "if the conditions failed, and the else branch ran. It is also 4 if an add would "
+                "pass a bound, or a value is no number, and then nothing is written.",
      .example = "echo '{\"then\":[{\"delete\":{\"key\":\"a\"}}]}' | dkvctl txn"},
     {.name = "lease grant", .operands = "TTL", .run = run_lease_grant,
      .summary = "Create a lease, and print its id",

@@ -33,6 +33,9 @@ enum flag_id {
     FLAG_IF_ABSENT,
     FLAG_PUT_TTL,
     FLAG_LEASE,
+    FLAG_MIN,
+    FLAG_MAX,
+    FLAG_ADD_TTL,
     FLAG_PREFIX,
     FLAG_ALL,
     FLAG_DELETED,
@@ -43,6 +46,9 @@ enum flag_id {
     FLAG_PLAN_ONLY,
     FLAG_VALUES,
     FLAG_SEPARATOR,
+    FLAG_FROM,
+    FLAG_TO,
+    FLAG_REVERSE,
     FLAG_LIMIT,
     FLAG_INITIAL,
     FLAG_SINCE,
@@ -106,9 +112,11 @@ enum flag_id {
 enum flag_type {
     TYPE_SWITCH,
     TYPE_TEXT,
+    TYPE_BOUND, /* a key, or empty for none */
     TYPE_FILE,
     TYPE_CHOICE, /* `value` lists the choices, with | between them */
     TYPE_NUMBER,
+    TYPE_SIGNED, /* any int64_t */
     TYPE_DURATION,
     TYPE_SIZE
 };

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/human.h"
+#include "base/name.h"
 #include "cli/fields.h"
 
 static void DKV_PRINTF(2, 3) explain(struct verdict *verdict, const char *format, ...)
@@ -126,7 +127,9 @@ static int exit_of(long status, const char *code)
                    {"locked", CTL_CONDITION},         {"majority_at_risk", CTL_UNHEALTHY},
                    {"https_needed", CTL_UNREACHABLE}, {"bad_key", CTL_USAGE},
                    {"target_too_long", CTL_USAGE},    {"bad_lease", CTL_USAGE},
-                   {"bad_time", CTL_USAGE},           {"bad_ttl", CTL_USAGE}};
+                   {"bad_time", CTL_USAGE},           {"bad_ttl", CTL_USAGE},
+                   {"out_of_bounds", CTL_CONDITION},  {"not_a_number", CTL_CONDITION},
+                   {"no_lease", CTL_CONDITION}};
 
     for (size_t i = 0; i < sizeof(by_code) / sizeof(by_code[0]); i++) {
         if (strcmp(code, by_code[i].code) == 0)
@@ -285,4 +288,19 @@ void verdict_judge(const struct evidence *evidence, struct verdict *verdict_out)
     } else if (!is_good) {
         judge_stranger(evidence, verdict_out);
     }
+}
+
+void verdict_suspect_older_node(struct verdict *verdict)
+{
+    static const char *const codes[] = {"method_not_allowed", "bad_query",  "bad_lease",
+                                        "unknown_field",      "wrong_type", NULL};
+    size_t len = strlen(verdict->text);
+
+    if (name_find(codes, verdict->code) >= 0)
+        (void)snprintf(verdict->text + len, sizeof(verdict->text) - len,
+                       "; the node may need an upgrade for this request");
+    else if (strcmp(verdict->code, "not_supported") != 0)
+        return;
+    verdict->exit = CTL_FAILED;
+    verdict->is_unsupported = verdict->is_transient = true;
 }

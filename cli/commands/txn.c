@@ -37,14 +37,16 @@ static void print_results(const struct ctl *ctl, const json_t *results)
         if (json_array_size(items) > 0 && !has_more)
             continue;
         grid_add(&grid, "%zu", i + 1);
-        if (field_exists(result, "deleted"))
+        if (field_exists(result, "value"))
+            grid_add_text(&grid, "added");
+        else if (field_exists(result, "deleted"))
             grid_add(&grid, "deleted %" PRIu64, field_u64(result, "deleted"));
         else if (field_exists(result, "lease"))
             grid_add(&grid, "lease %s", field_text(result, "lease"));
         else
             grid_add_text(&grid, has_more ? "and more keys" : items != NULL ? "not found" : "done");
         grid_add_bytes(&grid, slice_of(""));
-        grid_add_bytes(&grid, slice_of(""));
+        grid_add_bytes(&grid, slice_of(field_text(result, "value")));
     }
     grid_finish(&grid);
 }
@@ -87,13 +89,13 @@ static int show(struct ctl *ctl, const json_t *answer)
 
 static bool is_about_body(const struct call *call)
 {
-    return call->status == 400 &&
+    return call->status == 400 && call->failures.len == 0 &&
            (call->verdict.exit == CTL_FAILED || call->verdict.exit == CTL_USAGE);
 }
 
 int run_txn(struct ctl *ctl)
 {
-    struct call call = {.method = "POST", .repeat = REPEAT_WITH_KEY};
+    struct call call = {.method = "POST", .repeat = REPEAT_WITH_KEY, .passes_older_nodes = true};
     struct buf input = {0}, room = {0};
     const char *path = ctl->args.count > 0 ? ctl->args.operands[0] : "-";
     int exit = input_read_all(path, TXN_MAX_BYTES, &input);

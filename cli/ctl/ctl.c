@@ -1,6 +1,7 @@
 #include "cli/ctl/ctl.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 struct dkv_slice ctl_operand(const struct ctl *ctl, size_t index)
 {
@@ -28,6 +29,31 @@ void ctl_add_consistency(const struct ctl *ctl, struct call *call)
         call_query_number(call, "revision", ctl->args.number[FLAG_REVISION], "");
 }
 
+static bool has_bound(const struct ctl *ctl, int flag)
+{
+    return ctl->args.has[flag] && ctl->args.text[flag][0] != '\0';
+}
+
+int ctl_check_range(const struct ctl *ctl)
+{
+    if (!has_bound(ctl, FLAG_FROM) || !has_bound(ctl, FLAG_TO) ||
+        strcmp(ctl->args.text[FLAG_FROM], ctl->args.text[FLAG_TO]) <= 0)
+        return CTL_OK;
+    return say_error(CTL_USAGE, "--from is above --to; it is the lower bound in either order");
+}
+
+void ctl_add_range(const struct ctl *ctl, struct call *call)
+{
+    if (has_bound(ctl, FLAG_FROM))
+        call_query(call, "from", slice_of(ctl->args.text[FLAG_FROM]));
+    if (has_bound(ctl, FLAG_TO))
+        call_query(call, "to", slice_of(ctl->args.text[FLAG_TO]));
+    if (ctl->args.has[FLAG_REVERSE])
+        call_query_number(call, "reverse", 1, "");
+    call->passes_older_nodes =
+        has_bound(ctl, FLAG_FROM) || has_bound(ctl, FLAG_TO) || ctl->args.has[FLAG_REVERSE];
+}
+
 int ctl_count_keys(struct ctl *ctl, struct dkv_slice prefix, uint64_t *count_out)
 {
     struct call call = {0};
@@ -35,6 +61,7 @@ int ctl_count_keys(struct ctl *ctl, struct dkv_slice prefix, uint64_t *count_out
 
     call_path(&call, "/kv/?count=1", slice_of(""));
     call_query(&call, "prefix", prefix);
+    ctl_add_range(ctl, &call);
     ctl_add_consistency(ctl, &call);
     exit = client_do(&ctl->client, &call);
     *count_out = field_u64(call.json, "count");

@@ -95,6 +95,17 @@ def test_a_command_publishes_a_value_on_its_lease():
     equal(keys("KEY"), {})
 
 
+def test_counters_sessions_and_ranges() -> None:
+    equal(shell(recipe("counters"), NOW="2030-01-01T23:00Z").stdout, "10\n9\none is reserved\n1\n")
+    shell(recipe("order") * 3, 4)
+    equal((keys("stock/"), keys("sold/")), ({"stock/42": "5"}, {"sold/42": "4"}))
+    shell(recipe("sessions"))
+    equal(keys("sessions/"), {"sessions/abc": '{"cart":[42]}'})
+    shell(recipe("sessions", "keep sessions/abc", "keep sessions/gone"), 3)
+    shell("dkvctl put events/2027-01-31 a && dkvctl put events/2027-02-01 b")
+    equal(shell(recipe("ranges")).stdout.split(), ["events/2027-02-01", "events/2027-01-31", "events/2027-01-31", "2"])
+
+
 def test_a_failed_export_leaves_the_old_files():
     Path(".env").write_text("PORT=5432\n")
     shell(recipe("settings"))

@@ -53,6 +53,10 @@ static void flags_stand_anywhere(void **state)
     assert_string_equal(parse("lock --ttl 3s a -- ls --help"), "");
     assert_int_equal(args.number[FLAG_LOCK_TTL], 3000000);
     assert_string_equal(args.operands[2], "--help");
+    assert_string_equal(parse("--min -9223372036854775808 add a -1 --ttl 1s"), "");
+    assert_true((int64_t)args.number[FLAG_MIN] == INT64_MIN);
+    assert_int_equal(args.number[FLAG_ADD_TTL], 1000000);
+    assert_string_equal(args.operands[1], "-1");
     assert_string_equal(parse("members"), "");
     assert_string_equal(args.command->name, "members list");
     assert_string_equal(parse("leader -y transfer"), "");
@@ -113,6 +117,8 @@ static void completion_follows_the_table(void **state)
     assert_string_equal(complete("get -o "), "table\njson\nraw\n");
     assert_string_equal(complete("import --format=e"), "--format=etcd\n--format=env\n");
     assert_string_equal(complete("export --format "), "dkv\nenv\njson\n");
+    assert_string_equal(complete("put --lease "), "keep\n");
+    assert_has(complete("list --reve"), "--reverse\t");
     assert_string_equal(complete("completion z"), "zsh\n");
     assert_has(complete("put a --if-a"), "--if-absent\t");
     assert_string_equal(complete("get a --if-a"), "");

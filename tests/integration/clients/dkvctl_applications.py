@@ -1,0 +1,170 @@
+"""dkvctl's counters, sessions and ranges, also beside nodes that are too old for them."""
+import contextlib
+import http.server
+import json
+import random
+import threading
+from typing import Iterator
+from urllib.parse import urlsplit
+
+import dkvctl
+from nodes import Cluster, Node, Tap, equal, free_port, tests_of
+
+MIN, MAX = -2**63, 2**63 - 1
+
+
+def ctl(node: Node, *args: object, says: str = "", **options: object) -> str:
+    result = dkvctl.run([node], *map(str, args), **options)
+    assert says in result.stderr, result.stderr
+    return result.stdout
+
+
+def lease_of(node: Node, key: str) -> str | None:
+    return node.ask_settled("GET", "/kv/" + key).headers["Dkv-Lease"]
+
+
+def test_add_takes_negative_numbers_and_bounds(node: Node) -> None:
+    lines = [], [9], [-3], ["+3"], [-12, "--min", -2], ["--max=-2", 0], [2], [MIN], [MAX, "--min", MIN, "--max", MAX]
+    equal([int(ctl(node, "add", "n", *line)) for line in lines], [1, 10, 7, 10, -2, -2, 0, MIN, -1])
+    shown = json.loads(ctl(node, "add", "-ojson", "n"))
+    equal(shown, json.loads(ctl(node, "get", "-ojson", "n")))
+    equal(shown["value"], "0")
+
+
+def test_a_refused_add_changes_nothing(node: Node) -> None:
+    node.put("five", "5")
+    node.put("text", "x")
+    for line in ["five", -6, "--min", 0], ["five", "--max", 5], ["five", MAX], ["text"]:
+        equal(ctl(node, "add", *line, code=4), "")
+    for line, says in ((["five", ""], "whole number"), (["five", 1.5], "whole number"), (["five", MAX + 1], "64-bit"),
+                       (["five", "--min", "x"], "--min"), (["five", "--min", 1, "--max", -1], "--min is above"),
+                       (["five", "--ttl", 5], "--ttl"), ([""], "the key is empty")):
+        ctl(node, "add", *line, code=2, says=says)
+    equal((node.get("five"), node.get("text")), (b"5", b"x"))
+
+
+def test_only_a_new_counter_gets_the_ttl(node: Node) -> None:
+    node.put("permanent", "1")
+    for key in "window", "permanent":
+        ctl(node, "add", "--ttl", "1h", key)
+    equal([lease_of(node, key) is not None for key in ("window", "permanent")], [True, False])
+
+
+def test_a_transaction_adds_compares_numbers_and_reads_a_range(node: Node) -> None:
+    def txn(body: dict, code: int = 0) -> str:
+        return ctl(node, "txn", "-oraw", stdin=json.dumps(body), code=code)
+
+    node.put("t/a", "10")
+    node.put("t/b", "x")
+    take = {"add": {"key": "t/a", "by": -4, "min": 0}}
+    rows = txn({"if": [{"key": "t/a", "is": ">", "value": 9}], "then": [take, {"get": {"from": "t/a", "to": "t/b"}}]})
+    equal([row.split()[-1] for row in rows.splitlines()], ["6", "6"], rows)
+    txn({"then": [take, take]}, 4)
+    txn({"if": [{"key": "t/b", "value": 1}], "else": [take]}, 4)
+    equal(node.get("t/a"), b"6")
+
+
+def test_a_session_is_touched_and_keeps_its_lease(node: Node) -> None:
+    revision = ctl(node, "put", "-oraw", "--ttl", "1h", "session", 1)
+    lease = lease_of(node, "session")
+    equal((ctl(node, "touch", "session"), ctl(node, "touch", "-ojson", "session").count("session")), ("", 1))
+    equal(json.loads(ctl(node, "get", "-ojson", "session"))["revision"], int(revision))
+    ctl(node, "put", "--lease", "keep", "session", 2)
+    equal((node.get("session"), lease_of(node, "session")), (b"2", lease))
+    for line in ["touch", "absent"], ["put", "--lease", "keep", "absent", 1]:
+        ctl(node, *line, code=3, says='there is no key "absent"')
+    equal(node.get("absent"), None)
+    node.put("unleased", "")
+    node.ask_settled("POST", "/lock/held?ttl=1h")
+    for key in "unleased", "held":
+        ctl(node, "touch", key, code=4)
+
+
+def test_ranges_match_a_sorted_list(node: Node) -> None:
+    """There are more keys and groups than a page takes."""
+    rng = random.Random(1)
+    keys = sorted(f"r/{number:04}{suffix}" for number in range(1200) for suffix in rng.choice([[""], ["", "/a", "/b"]]))
+    ctl(node, "import", "-", stdin="key,value\n" + "".join(f"{key},1\n" for key in keys))
+    past = node.ask_settled("GET", "/revision").json()["revision"]
+    ctl(node, "del", "--prefix", "r/05")
+    for low, high in [("", ""), ("r/0007", "r/0007"), ("a", "z")] + [sorted(rng.sample(keys, 2)) for _ in range(3)]:
+        bounds, old = ["--from", low, "--to", high, "r/"], [key for key in keys if low <= key < (high or "z")]
+        present = [key for key in old if not key.startswith("r/05")]
+        equal(int(ctl(node, "count", *bounds)), len(present))
+        for flags, wanted in (([], present), (["--revision", past], old),
+                              (["--separator", "/"], sorted({key[:len("r/0000/")] for key in present}))):
+            equal(ctl(node, "list", *flags, *bounds).split(), wanted)
+            equal(ctl(node, "list", "--reverse", *flags, *bounds).split(), wanted[::-1])
+        last = json.loads(ctl(node, "list", "--reverse", "--limit", 3, "--values", "-ojson", *bounds))
+        equal([item["key"] for item in last], present[:-4:-1])
+    for command in "list", "count":
+        ctl(node, command, "--from", "b", "--to", "a", code=2, says="--from is above --to")
+
+
+class OlderNode(http.server.BaseHTTPRequestHandler):
+    """It refuses the new requests with the codes of 0.10."""
+
+    def do_GET(self) -> None:
+        self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        path = urlsplit(self.path).path
+        status, code = {"GET": (400, "bad_query"), "PUT": (400, "bad_lease"),
+                        "POST": (400, "unknown_field") if path == "/txn" else (405, "method_not_allowed")}[self.command]
+        body = json.dumps({"code": code, "title": "Refused", "detail": "unknown", "outcome": "none"}).encode()
+        if path == "/node":
+            status, body = 200, self.server.node.ask_settled("GET", "/node").body
+        else:
+            self.server.refusals += 1
+        self.send_response_only(status)
+        self.end_headers()
+        self.wfile.write(body)
+
+    do_PUT = do_POST = do_GET
+
+
+class LosesFirstAnswer(http.server.BaseHTTPRequestHandler):
+    def do_POST(self) -> None:
+        answer = self.server.node.ask_settled("POST", self.path, b"", self.headers)
+        if answer.headers["Dkv-Replayed"]:
+            self.send_response_only(answer.status)
+            self.send_header("ETag", answer.headers["ETag"])
+            self.end_headers()
+            self.wfile.write(answer.body)
+
+
+@contextlib.contextmanager
+def serving(handler: type, node: Node) -> Iterator[http.server.HTTPServer]:
+    with http.server.HTTPServer(("127.0.0.1", 0), handler) as server:
+        server.node, server.url, server.refusals = node, f"http://127.0.0.1:{server.server_port}", 0
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        try:
+            yield server
+        finally:
+            server.shutdown()
+
+
+def test_an_older_node_is_passed_over(node: Node) -> None:
+    node.put("old", "0", "?ttl=1h")
+    lines = "add old", "touch old", "put --lease keep old 1", "txn", "list --reverse old", "count --from o old"
+    body = json.dumps({"then": [{"add": {"key": "old", "by": 1}}]})
+    with serving(OlderNode, node) as older:
+        for line in map(str.split, lines):
+            dkvctl.run([older, node], *line, stdin=body)
+            # It asks once, and does not wait for an upgrade.
+            ctl(older, "--cluster", "dkv", *line, stdin=body, code=1, says="unknown")
+        equal((node.get("old"), older.refusals), (b"2", 2 * len(lines)))
+        ctl(older, "--endpoints", f"{older.url},127.0.0.1:{free_port()}", "txn", stdin=body, code=1,
+            says="connection refused")
+
+
+def test_an_add_happens_once_although_its_answer_is_lost_and_the_next_node_is_older(node: Node) -> None:
+    with serving(LosesFirstAnswer, node) as lossy, serving(OlderNode, node) as older:
+        equal(dkvctl.run([lossy, older], "add", "once", "5").stdout, "5\n")
+        equal((node.get("once"), older.refusals), (b"5", 1))
+
+
+if __name__ == "__main__":
+    tap = Tap()
+    with Cluster(1) as cluster:
+        for test in tests_of(dict(globals())):
+            tap.run(test, cluster.leader())
+    tap.finish()
