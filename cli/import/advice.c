@@ -91,6 +91,7 @@ bool advice_refuse_unknown(struct import_reader *reader)
     source_fail(source, 1,
                 "the file is no JSON, and begins neither with NAME=VALUE nor with a header that "
                 "has the columns key and value");
+    source->advises_flag |= is_env;
     if (is_env)
         source_extend_error(source, "; if the file has lines NAME=VALUE, add --format env");
     else if (delimiter == '\t')

@@ -164,7 +164,8 @@ static bool ends_cell(const struct csv *csv, int c)
 static bool add_byte(struct csv *csv, int c)
 {
     if (c == '\0')
-        return source_fail(csv->source, csv->source->line, SOURCE_NUL_ERROR ", or use value_b64");
+        return source_fail_advising(csv->source, csv->source->line,
+                                    SOURCE_NUL_ERROR ", or use value_b64");
     if (csv->text.len >= ROW_MAX)
         return source_fail(csv->source, csv->line,
                            "the row is longer than any value may be; is a quote not closed?");
@@ -275,8 +276,8 @@ static bool get_field(struct csv *csv, enum role role, struct dkv_slice *field_o
                            name, column + 1);
     text = text_at(csv, column);
     if (!text_is_utf8(text.data, text.len))
-        return source_fail(csv->source, csv->line, "the %s is not UTF-8; " IMPORT_ENCODING_ADVICE,
-                           name);
+        return source_fail_advising(csv->source, csv->line,
+                                    "the %s is not UTF-8; " IMPORT_ENCODING_ADVICE, name);
     if (!csv->cells[column].is_quoted && typed_trim(text).len != text.len) {
         if (!csv->header.is_padded)
             return source_fail(csv->source, csv->line,

@@ -110,7 +110,7 @@ static bool add_line(struct env *env)
 
     for (int c; (c = source_take(source)) != EOF;) {
         if (c == '\0')
-            return source_fail(source, source->line, SOURCE_NUL_ERROR);
+            return source_fail_advising(source, source->line, SOURCE_NUL_ERROR);
         if (env->text.len >= STATEMENT_MAX)
             return source_fail(source, env->line,
                                "this is longer than any value may be; is a quote not closed?");
@@ -276,7 +276,8 @@ static bool read_value(struct env *env)
             "dkvctl does not expand; write the result in its place, or keep the text "
             "by putting the value in single quotes");
     return text_is_utf8(buf_to_text(&env->value), env->value.len) ||
-           source_fail(env->source, env->line, "the value is not UTF-8; " IMPORT_ENCODING_ADVICE);
+           source_fail_advising(env->source, env->line,
+                                "the value is not UTF-8; " IMPORT_ENCODING_ADVICE);
 }
 
 /* --- statements --- */
@@ -296,8 +297,8 @@ static bool read_name(struct env *env)
             buf_add_u8(&env->name, (uint8_t)peek(env));
     }
     if (!text_is_utf8(buf_to_text(&env->name), env->name.len))
-        return source_fail(env->source, env->line,
-                           "the name is not UTF-8; " IMPORT_ENCODING_ADVICE);
+        return source_fail_advising(env->source, env->line,
+                                    "the name is not UTF-8; " IMPORT_ENCODING_ADVICE);
     if (typed_find_invisible(slice_of_buf(&env->name)) != 0)
         return source_fail(env->source, env->line,
                            "the name has the invisible character U+%04" PRIX32 "; remove it",

@@ -114,9 +114,10 @@ bool json_record_deliver(struct json_records *records, json_t *object, uint64_t 
         return false;
     format = format_of(records, members);
     if (format == IMPORT_AUTO && members[KEY] != NULL)
-        return source_fail(&records->reader->source, line,
-                           "the value may be text or base64; add --format dkv for text, or "
-                           "--format consul or --format etcd");
+        return source_fail_advising(
+            &records->reader->source, line,
+            "the value may be text or base64; add --format dkv for text, or "
+            "--format consul or --format etcd");
     records->reader->format = format;
     if (json_number_value(members[FLAGS]) != 0)
         import_warn(records->reader, IMPORT_LOSS_FLAGS, line, "Consul's flags are not imported");
@@ -207,10 +208,11 @@ bool json_record_check_result(struct json_records *records, json_t *object, uint
     json_object_foreach(object, name, value)
     {
         if (records->wanted == IMPORT_AUTO && !is_of_result(name))
-            return source_fail(source, line,
-                               "the object has \"%.100s\" beside a list of keys; add --format json "
-                               "for settings, or the list's format, such as --format dkv",
-                               name);
+            return source_fail_advising(
+                source, line,
+                "the object has \"%.100s\" beside a list of keys; add --format json "
+                "for settings, or the list's format, such as --format dkv",
+                name);
     }
     if (json_array_size(json_object_get(object, "prefixes")) > 0)
         return source_fail(source, line,

@@ -46,7 +46,7 @@ static bool ends_line(int c)
 static bool take_byte(struct properties *p)
 {
     return source_take(p->source) != '\0' ||
-           source_fail(p->source, p->source->line, SOURCE_NUL_ERROR);
+           source_fail_advising(p->source, p->source->line, SOURCE_NUL_ERROR);
 }
 
 /* For Spring, a comment of exactly three dashes that is not indented begins another document. */
@@ -88,9 +88,9 @@ static bool add_line(struct properties *p)
 static bool allow_java_rule(struct properties *p, const char *effect)
 {
     return !p->reader->is_guessed ||
-           source_fail(p->source, p->line,
-                       "%s, as in Java; add --format properties if that is meant, or --format env",
-                       effect);
+           source_fail_advising(
+               p->source, p->line,
+               "%s, as in Java; add --format properties if that is meant, or --format env", effect);
 }
 
 /* --- characters --- */
@@ -253,9 +253,10 @@ static bool check_entry(struct properties *p)
                            "for Spring this line begins another document, such as that of a "
                            "profile; give each document a file, or remove the line to merge them");
     return text_is_utf8(p->entry.data, p->entry.len) ||
-           source_fail(p->source, p->line,
-                       "this is not UTF-8; save the whole file as UTF-8, or name its encoding, "
-                       "such as --encoding ISO-8859-1");
+           source_fail_advising(
+               p->source, p->line,
+               "this is not UTF-8; save the whole file as UTF-8, or name its encoding, "
+               "such as --encoding ISO-8859-1");
 }
 
 static bool read_entry(struct properties *p)
@@ -282,9 +283,9 @@ bool import_properties(struct import_reader *reader)
     while (source_peek(p.source) != EOF && read_entry(&p))
         continue;
     if (reader->is_guessed && reader->count > 0 && is_prose(&p))
-        (void)source_fail(p.source, 1,
-                          "no key is followed by =, so this may be a server's error; if "
-                          "it has settings, add --format properties");
+        (void)source_fail_advising(p.source, 1,
+                                   "no key is followed by =, so this may be a server's error; if "
+                                   "it has settings, add --format properties");
     buf_fini(&p.entry);
     buf_fini(&p.key);
     buf_fini(&p.value);

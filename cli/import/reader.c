@@ -226,9 +226,10 @@ static bool choose_format(struct import_reader *reader)
     }
     reader->format = recognize(source, &reader->advice);
     if (reader->format == IMPORT_CSV && import_env_is_recognized(source))
-        return source_fail(source, 1,
-                           "this is NAME=VALUE or a comment, but the file has the header of a "
-                           "table too; add --format env or --format csv");
+        return source_fail_advising(
+            source, 1,
+            "this is NAME=VALUE or a comment, but the file has the header of a "
+            "table too; add --format env or --format csv");
     return reader->format != IMPORT_CSV || import_csv_has_header(source) ||
            advice_refuse_unknown(reader);
 }
@@ -269,8 +270,10 @@ bool import_read(struct import_reader *reader, FILE *file)
     /* A JSON record settles the format. */
     if (reader->count + reader->leased > 0)
         reader->advice = NULL;
-    if (source_has_failed(source) && reader->advice != NULL)
+    if (source_has_failed(source) && reader->advice != NULL) {
         source_extend_error(source, "; %s", reader->advice);
+        source->advises_flag = true;
+    }
     if (source_has_failed(source) && suits_directory)
         source_extend_error(source, "; " IMPORT_DIRECTORY_ADVICE);
     source_close(source);

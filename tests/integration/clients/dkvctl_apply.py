@@ -535,6 +535,13 @@ def test_any_inputs_are_applied_exactly_and_can_be_undone(node):
         check_random_apply(node, rng)
 
 
+def test_advice_on_a_flag_says_that_it_applies_to_all_files(node) -> None:
+    files = folder({"good.env": b"A=1", "latin.env": b"A=\xe4", "--format.json": b'{"--format": "a", "--format": "b"}'})
+    for name, is_advised in ("latin.env", True), ("--format.json", False):
+        errors = ctl(node, "diff", "--prefix=advice/", files / "good.env", files / name, code=1, says=name).stderr
+        equal("applies to all files" in errors, is_advised, errors)
+
+
 def test_the_limit_of_the_cluster_decides(_):
     with Cluster(1, conf="[cluster]\nmax_txn_ops = 1000") as cluster:
         apply(cluster.leader(), "a/", env(range(1000), 1), says="in 1 transaction")
