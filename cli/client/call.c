@@ -80,6 +80,19 @@ bool call_failed_with(const struct call *call, const char *code)
     return call->verdict.exit != CTL_UNKNOWN && strcmp(call->verdict.code, code) == 0;
 }
 
+void call_hide_place(struct call *call)
+{
+    const char *place = field_text(call->json, "place");
+    char *at = place[0] != '\0' ? strstr(call->verdict.text, place) : NULL;
+    const char *rest;
+
+    if (at == NULL)
+        return;
+    rest = at + strlen(place);
+    rest += strspn(rest, ": ");
+    memmove(at, rest, strlen(rest) + 1);
+}
+
 int call_report(struct call *call)
 {
     int exit = call->verdict.exit;

@@ -192,11 +192,13 @@ static int miss_changed_key(struct applier *a, size_t count)
 /* A node names a step only by its place, such as "then[3].put.value". */
 static int report_refusal(struct applier *a, size_t count)
 {
-    const char *place = strchr(field_text(a->call.json, "detail"), '[');
+    const char *place = strchr(field_text(a->call.json, "place"), '[');
     size_t index = place != NULL ? strtoul(place + 1, NULL, 10) : SIZE_MAX;
-    int exit = call_report(&a->call);
     struct buf key = {0};
+    int exit;
 
+    call_hide_place(&a->call);
+    exit = call_report(&a->call);
     if (count == 1 || index < count) {
         escape_line(&key, step_at(a, count == 1 ? 0 : index).key);
         say("The key is \"%s\".", buf_to_text(&key));

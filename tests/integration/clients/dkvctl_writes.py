@@ -117,6 +117,62 @@ def test_an_import_checks_a_value_that_only_a_transaction_can_write():
         refuses(cluster.leader(), '{"key":"a","value":""}\n' + json.dumps(record), 9, "line 2: ")
 
 
+def test_the_published_limits_refuse_before_any_write() -> None:
+    with Cluster(1, conf="[cluster]\nkey_max = 500B\nvalue_max = 1KiB\nmax_txn_ops = 200\n") as cluster:
+        node, many = cluster.leader(), table(range(300))
+        equal(node.ask_settled("GET", "/node").json()["limits"],
+              dict(key_bytes=500, value_bytes=1024, txn_operations=200, txn_bytes=514 << 10, txn_syntax_bytes=512 << 10))
+        for line, text in ("k" * 501 + ",v", "cluster.key_max is 500"), ("k," + "v" * 1025, "cluster.value_max is 1024"):
+            for command in "import", "apply":
+                errors = dkvctl.run([node], command, "--debug", "-", stdin=many + line, code=9).stderr
+                assert text in errors and "line 302: " in errors and "Nothing was written" in errors, errors
+                assert "-X" not in errors, errors
+        # One transaction is refused by the node, which names the step only by its place.
+        errors = dkvctl.run([node], "apply", "-", stdin=table("ab") + "c," + "v" * 1025, code=9).stderr
+        assert 'The key is "c"' in errors and "then[" not in errors, errors
+        equal(node.ask_settled("GET", "/kv/?count=1").json()["count"], 0)
+        dkvctl.run([node], "import", "-", stdin=table(["k" * 500], 1024))
+
+
+class HidesLimits(Faults):
+    """A proxy that takes 20 KB in a body, before a node that publishes no limits."""
+
+    def do_POST(self) -> None:
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        if len(body) > 20000:
+            self.answer(413, b"")
+            return
+        answer = self.server.node.ask_settled(self.command, self.path, body, self.headers)
+        self.answer(answer.status, answer.body.replace(b'"limits"', b'"hidden"'), answer.headers.items())
+
+    do_GET = do_PUT = do_POST
+
+
+def test_a_refused_transaction_is_split_and_the_longest_value_goes_first() -> None:
+    def stored() -> dict[str, str]:
+        lines = dkvctl.run([node], "export").stdout.splitlines()
+        return {item["key"]: item["value"] for item in map(json.loads, lines)}
+
+    with Cluster(1) as cluster, http.server.HTTPServer(("127.0.0.1", 0), HidesLimits) as proxy:
+        node = proxy.node = cluster.leader()
+        proxy.url = f"http://127.0.0.1:{proxy.server_port}"
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        first = node.ask_settled("PUT", "/kv/p/old", "old").headers["ETag"].strip('"')
+        errors = dkvctl.run([proxy], "apply", "-", stdin=table(range(129)) + "z," + "v" * 20001, code=9).stderr
+        assert "HTTP 413" in errors and 'The key is "z"' in errors, errors
+        equal(stored(), {"p/old": "old"})
+        # The proxy refuses the first three plans as one transaction, and the node the last.
+        for longest, size, count in (0, 19000, 9), (4, 19000, 9), (8, 19000, 9), (64, 2, 129):
+            wanted = {f"p/{i:03}": "v" * (size if i == longest else 1) for i in range(count)}
+            text = "key,value\n" + "".join(f"{key[2:]},{value}\n" for key, value in wanted.items())
+            errors = dkvctl.run([proxy], "apply", "--prefix=p/", "--prune", "--replace-all", "-", stdin=text).stderr
+            assert "several transactions" in errors, errors
+            equal(stored(), wanted)
+            errors = dkvctl.run([proxy], "revert", "--prefix", "--revision", first, "p/").stderr
+            equal((stored(), "too much for one transaction" in errors), ({"p/old": "old"}, count > 128), errors)
+        proxy.shutdown()
+
+
 def test_an_import_checks_the_room():
     with Cluster(1, "lmdb", SMALL_STORAGE) as cluster:
         node = cluster.leader()
