@@ -73,10 +73,22 @@ systemd-sysusers dkv.conf && systemd-tmpfiles --create dkv.conf || :
 %{?systemd_preun:%systemd_preun dkvd.service}
 
 %postun
-%{?systemd_postun_with_restart:%systemd_postun_with_restart dkvd.service}
+%{?systemd_postun:%systemd_postun dkvd.service}
 if [ "$1" = 0 ] && [ -e %{_sysconfdir}/dkv/installed.bundle ]; then
     echo "dkv: The tokens and private keys stay in %{_sysconfdir}/dkv."
 fi
+
+%posttrans
+# A restart would end a node that this release refuses to start. The unit's reload runs the new
+# dkvd --check-config with the service's own user, options and credentials.
+systemctl is-active --quiet dkvd 2>/dev/null || exit 0
+systemctl daemon-reload
+if ! systemctl reload dkvd; then
+    echo 'dkv: This release refuses the configuration, so the running node was not restarted.' >&2
+    echo 'dkv: Correct what "journalctl -u dkvd" names, and run: systemctl restart dkvd' >&2
+    exit 1
+fi
+systemctl try-restart dkvd
 
 # /var/lib/dkv belongs to no package, so that a removal keeps the data.
 %files
