@@ -266,3 +266,13 @@ def test_a_search_stays_within_permissions(browser, cluster):
     browser.expect(".finder .notice", "deny list two/secret/")
     browser.type("#key-search", "three/")
     browser.expect(".finder .notice", "Nothing was searched")
+
+
+def test_a_reader_sees_the_time_that_a_key_has_left(browser, cluster):
+    node = cluster.nodes[0]
+    node.put("timed/käse", "x", "?ttl=150m")
+    browser.open(node, "keys/timed/k%C3%A4se")
+    browser.sign_in(make_token(node, "timer", "allow read timed/", "allow list timed/"))
+    browser.expect("#key-expires", "in 2 h")
+    node.ask_settled("DELETE", "/access/tokens/timer")
+    return "status of 401"

@@ -4,6 +4,7 @@ import { bytesOf, encode, keyOf, toBytes, toKey } from './bytes.js';
 import { consistency } from './monitor.js';
 
 const EMPTY_PAGES_MAX = 20;
+const EXPIRY_TIMEOUT_MS = 5000;
 const PAGE_KEYS_MAX = 1000;
 // Every cluster takes so many operations in a transaction.
 const TXN_OPS_MAX = 128;
@@ -56,6 +57,18 @@ export async function get(key) {
   });
   const [item] = answer.results[0].items;
   return item ? entryOf(item) : null;
+}
+
+/**
+ * @param {Key} key
+ * @returns {Promise<number | null>} its milliseconds; null if it has no lease, or no URL names it
+ */
+export async function expiresIn(key) {
+  if (/[^ -~\x80-\xff]|^\.\.?$/.test(key)) return null;
+  const { headers } = await api.open(`kv/${api.pathOf(key)}`,
+    { method: 'HEAD', isRead: true, signal: AbortSignal.timeout(EXPIRY_TIMEOUT_MS) });
+  const left = headers.get('Dkv-Expires-In');
+  return left === null ? null : Number(left);
 }
 
 /**

@@ -36,19 +36,29 @@ const deleteKey = async (key, entry) => await ask({
   },
 }) && toast('Deleted ', keyText(key), '.');
 
-/** @param {string} id @returns {() => Promise<string>} tells when the lease ends, or "" */
-function leaseClock(id) {
+/**
+ * Only its owner may read a lease, which also tells the TTL. Others ask for the key.
+ * @param {Key} key @param {string} id of its lease
+ * @returns {() => Promise<string>} tells when the key ends, or ""
+ */
+function expiryClock(key, id) {
   let [deadline, ttl] = [0, 0];
-  let isReadable = hasAny('write');
+  let isOwned = hasAny('write');
+  async function read() {
+    if (!isOwned) return store.expiresIn(key);
+    const lease = await api.json(`leases/${id}`);
+    ttl = lease.ttl_ms;
+    return lease.remaining_ms;
+  }
   return async () => {
     // Near the deadline, the request would race with the end of the lease.
-    if (isReadable && Math.abs(deadline - Date.now()) > 1000) {
-      await api.json(`leases/${id}`).then(lease => {
-        [deadline, ttl] = [Date.now() + lease.remaining_ms, lease.ttl_ms];
-      }, error => { isReadable = error.status !== 403; });
+    if (Math.abs(deadline - Date.now()) > 1000) {
+      await read().then(left => { if (left !== null) deadline = Date.now() + left; },
+        error => { if (error.status === 403) isOwned = false; });
     }
-    return ttl ?
-      `in ${duration((deadline - Date.now()) / 1000)} (TTL ${duration(ttl / 1000)})` : '';
+    if (!deadline) return '';
+    const left = `in ${duration((deadline - Date.now()) / 1000)}`;
+    return ttl ? `${left} (TTL ${duration(ttl / 1000)})` : left;
   };
 }
 
@@ -137,7 +147,7 @@ export function keyPanel(key, showsHistory, signal) {
 
   async function readLease() {
     if (!entry || !entry.lease) return;
-    if (entry.lease !== leaseId) tellExpiry = leaseClock(leaseId = entry.lease);
+    if (entry.lease !== leaseId) tellExpiry = expiryClock(key, leaseId = entry.lease);
     expires = await tellExpiry();
     draw();
   }
