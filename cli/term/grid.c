@@ -15,7 +15,7 @@ enum { COLUMN_WIDTH_MAX = 200 };
 
 struct grid_cell {
     size_t offset, len;
-    size_t width; /* SIZE_MAX if it exceeds COLUMN_WIDTH_MAX */
+    size_t width; /* SIZE_MAX if it is never padded */
     enum color color;
 };
 
@@ -42,10 +42,13 @@ static struct dkv_slice text_of(const struct grid *grid, const struct grid_cell 
                               cell->len};
 }
 
-/* A long value is not measured to its end. */
-static size_t width_of(struct dkv_slice text)
+/* Measuring is slow, and only a cell that may be padded needs it. */
+static size_t width_of(const struct grid *grid, size_t column, struct dkv_slice text)
 {
-    return term_fit(text, COLUMN_WIDTH_MAX) == text.len ? term_width(text) : SIZE_MAX;
+    bool is_aligned =
+        !grid->is_raw && (column + 1 < grid->columns || is_right_aligned(grid, column));
+
+    return is_aligned && term_fit(text, COLUMN_WIDTH_MAX) == text.len ? term_width(text) : SIZE_MAX;
 }
 
 void grid_add_bytes(struct grid *grid, struct dkv_slice bytes)
@@ -55,7 +58,7 @@ void grid_add_bytes(struct grid *grid, struct dkv_slice bytes)
 
     escape_line(&grid->text, bytes);
     cell.len = grid->text.len - cell.offset;
-    cell.width = width_of(text_of(grid, &cell));
+    cell.width = width_of(grid, column, text_of(grid, &cell));
     if (cell.width > grid->widths[column] && cell.width <= COLUMN_WIDTH_MAX)
         grid->widths[column] = cell.width;
     if (grid->count % CELLS_STEP == 0)
@@ -108,10 +111,8 @@ static void print_row(const struct grid *grid, const struct grid_cell *cells, si
         size_t padding = cells[i].width < grid->widths[i] ? grid->widths[i] - cells[i].width : 0;
 
         blanks += is_right_aligned(grid, i) ? padding : 0;
-        if (text.len > 0) {
-            printf("%*s", (int)blanks, "");
-            blanks = 0;
-        }
+        for (; text.len > 0 && blanks > 0; blanks--)
+            putchar(' ');
         if (i + 1 == grid->columns && cells[i].color == COLOR_NONE)
             print_last(grid, text, used, screen);
         else

@@ -124,7 +124,7 @@ static bool decode_word(struct cursor *c)
         uint64_t word = get_u64(c->in);
         uint64_t marks =
             word_mark_unprintable(word) | word_mark_equal(word, '"') | word_mark_equal(word, '\\');
-        size_t plain = marks == 0 ? WORD_BYTES : word_first_mark(marks);
+        size_t plain = word_first_mark(marks);
 
         put_u64(c->out, word);
         c->in += plain;

@@ -31,10 +31,10 @@ static inline uint64_t word_mark_unprintable(uint64_t word)
     return (word | ~from_space | above) & word_repeat(0x80);
 }
 
-/* The index of the first marked byte, of which there must be one. */
+/* The index of the first marked byte, or WORD_BYTES if there is none. */
 static inline size_t word_first_mark(uint64_t marks)
 {
-    return (size_t)__builtin_ctzll(marks) / 8;
+    return marks == 0 ? WORD_BYTES : (size_t)__builtin_ctzll(marks) / 8;
 }
 
 #endif
