@@ -25,6 +25,8 @@ static void describe_change(struct buf *to, const json_t *event)
 
     field_bytes(event, "key", &key);
     buf_addf(to, PREFIX "TYPE=%s%c", field_text(event, "type"), 0);
+    if (field_is_true(event, "expired"))
+        buf_addf(to, PREFIX "EXPIRED=1%c", 0);
     /* A key that is cut at a zero byte would be another key. */
     if (strlen(buf_to_text(&key)) == key.len)
         buf_addf(to, PREFIX "KEY=%s%c", buf_to_text(&key), 0);
