@@ -2,10 +2,10 @@
 # Makes data_VERSION.tar.xz for the upgrade test: data directories of a release, the dump of its
 # Redis server, and what that release answered about their content.
 #
-# usage: make_sample.sh PREFIX    where the release is installed
+# usage: make_sample.sh PREFIX [VERSION]    where the release is installed, and its number if dkvd lacks that yet
 # shellcheck disable=SC2317
 set -u
-DKVD=${1:?usage: make_sample.sh PREFIX}/sbin/dkvd
+DKVD=${1:?usage: make_sample.sh PREFIX [VERSION]}/sbin/dkvd
 export DKV_PLUGIN_PATH=$1/lib/dkv/plugins
 # shellcheck source=tests/integration/harness/lib.sh
 . "$(dirname "$0")/../harness/lib.sh"
@@ -13,7 +13,8 @@ export DKV_PLUGIN_PATH=$1/lib/dkv/plugins
 . "$(dirname "$0")/sample.sh"
 need_tool curl jq tar xz
 [[ $("$DKVD" --version) =~ ^dkvd\ ([0-9.]+) ]] || give_up "$DKVD tells its version"
-version=${BASH_REMATCH[1]}
+version=${2:-${BASH_REMATCH[1]}}
+IFS=. read -r _ minor _ <<<"$version"
 sample=data_$version.tar.xz
 
 # must NODE METHOD PATH [CURL-OPTION...]
@@ -48,9 +49,9 @@ grant() {
 }
 
 # write_version_3 PREFIX: transactions, a receipt, and leases that are renewed, revoked and expire.
-# The lease clock stands still while the sample is not used.
+# The time in which the sample is not used counts only for the key with a TTL.
 write_version_3() {
-    [ "$version" != 0.2.0 ] || return 0
+    [ "$minor" -ge 3 ] || return 0
     grant
     must 2 PUT "/kv/$1/revoked?lease=$lease" -d x
     must 2 DELETE "/leases/$lease"
@@ -58,7 +59,7 @@ write_version_3() {
     must 2 PUT "/kv/$1/$(printf 'l%0495d' 0)?lease=$lease" -d 'the longest key with a lease'
     must 2 POST /txn -d '{"if":[{"key":"old/key1","value":"value 1"}],"then":[
         {"put":{"key":"'"$1"'/txn/leased","value":"a","lease":"'"$lease"'"}},
-        {"put":{"key":"'"$1"'/txn/ttl","value":"b","ttl":"7d"}},
+        {"put":{"key":"'"$1"'/txn/ttl","value":"b","ttl":"36500d"}},
         {"put":{"key":"'"$1"'/txn/gone","value":"c"}}]}'
     must 2 DELETE "/kv/?prefix=$1/txn/g"
     must 2 PUT "/kv/$1/expired?ttl=100ms" -d x
@@ -71,11 +72,13 @@ write_version_3() {
 
 # Restores a new backup, which drops the key that is written after it.
 restore() {
-    [ "$version" != 0.2.0 ] || return 0
+    local query=tokens=backup
+    [ "$minor" -ge 3 ] || return 0
+    [ "$minor" -le 10 ] || query+='&locks=end'
     must 2 GET /snapshot
     cp "$work/body" "$work/backup"
     must 2 PUT /kv/old/dropped -d x
-    must 2 PUT '/snapshot?tokens=backup' -T "$work/backup"
+    must 2 PUT "/snapshot?$query" -T "$work/backup"
 }
 
 make_work
@@ -83,7 +86,7 @@ make_work
 redis_start
 "$DKVD" --make-token "$work/first.token"
 configure_nodes
-[ "$version" = 0.2.0 ] || printf '[cluster]\nidempotency_ttl = 1d\n' >>"$work/n2.conf"
+[ "$minor" -lt 3 ] || printf '[cluster]\nidempotency_ttl = 1d\n' >>"$work/n2.conf"
 for i in 1 2 6; do node_start "$i"; done
 wait_for 60 is_ready 2 || give_up "the cluster is founded"
 
@@ -109,7 +112,10 @@ wait_for 60 all_ready || give_up "five nodes are ready"
 write_version_3 old
 restore
 fill_log
-# The entry of this restore stays in the logs.
+# The entry of this restore stays in the log of n3, which takes no later snapshot.
+node_stop 3
+DKV_SNAPSHOT_LOG_SIZE=8MiB node_start 3
+wait_for 60 all_ready || give_up "n3 is ready again"
 restore
 
 # What follows is in the logs only, and n1 has none of it.
@@ -130,12 +136,10 @@ members 2 >"$work/members"
 show 2 /node .digest >"$work/digest"
 show 2 /node .identity >"$work/identity"
 files=(content content_old tokens members digest identity)
-if [ "$version" != 0.2.0 ]; then
+if [ "$minor" -ge 3 ]; then
     leases 2 >"$work/leases"
     files+=(leases receipts)
-    for i in 1 2 3 4 5; do
-        compgen -G "$work/n$i/restore/*.applied" >/dev/null || give_up "the log of n$i has a RESTORE entry"
-    done
+    compgen -G "$work/n3/restore/*.applied" >/dev/null || give_up "the log of n3 has a RESTORE entry"
 fi
 node_stop 5
 for i in 2 3 4 6; do node_kill "$i"; done

@@ -74,8 +74,11 @@ redis_start --dir "$work"
 configure_nodes
 
 # Without the snapshot that follows a restore, as after a crash before it, n3 must apply the RESTORE entry itself.
+replays_restore=
 for file in "$work"/n3/restore/*.applied; do
-    [ ! -e "$file" ] || rm "$work/n3/snap/$(basename "$file" .applied)"-*.snap || give_up "n3 has that snapshot"
+    [ -e "$file" ] || continue
+    rm "$work/n3/snap/$(basename "$file" .applied)"-*.snap || give_up "n3 has that snapshot"
+    replays_restore=yes
 done
 
 # A node that runs alone cannot hide a loss by getting the content from the others.
@@ -99,7 +102,7 @@ check "and stops" node_stop 4
 check_cluster "after the upgrade"
 is "no node had to rebuild its content, or to get it from another" '' \
     "$(grep -E 'event=(storage\.(damaged|lost|rebuilt)|snapshot\.(damaged|installed))' "$work"/n?.log)"
-[ "${1:-}" != 0.3.0 ] || check "n3 has applied the RESTORE entry" wait_for 60 logged 3 restore.done
+[ -z "$replays_restore" ] || check "n3 has applied the RESTORE entry" wait_for 60 logged 3 restore.done
 for i in 1 2 3 4 5; do node_kill "$i"; done
 check_cluster "after a restart"
 as writer 1 PUT /kv/new/after -d x
