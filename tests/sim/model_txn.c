@@ -146,6 +146,8 @@ static unsigned run_op(struct model_run *run, const struct kv_txn_op *op)
         return holds(op->condition, &run->after) ? 0 : KV_OUTCOME_REQUIRE;
     case KV_TXN_INNER:
         return run_block(run, op->inner);
+    default:
+        break;
     }
     return 0;
 }
