@@ -179,6 +179,7 @@ void route_node(struct call *call, struct dkv_slice rest)
     json_object_set_new(body, "access",
                         json_string(service_requires_tokens(call->op.service) ? "token" : "off"));
     stats_add_to_node(body, call->op.service, &view);
+    json_object_set_new(body, "limits", stats_limits(call->api));
     certificates_describe(call, view.name, body);
     json_object_set_new(body, "refused", refused());
     json_object_set_new(body, "warnings", warnings_describe(call, &view));
