@@ -9,6 +9,7 @@ dist_check_SCRIPTS += \
     tests/lint/check_languages.sh \
     tests/lint/check_links.sh tests/lint/check_log_events.sh \
     tests/lint/check_musl.sh \
+    tests/lint/check_operations.sh \
     tests/lint/check_purity.sh \
     tests/lint/check_reference.sh tests/lint/check_release.sh \
     tests/lint/check_reload.sh tests/lint/check_replica.sh \

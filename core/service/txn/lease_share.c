@@ -173,7 +173,7 @@ void lease_share_check_keys(struct service_op *op, struct lease_share **share, u
 
 static int collect(void *ids, const struct kv_txn_op *op)
 {
-    if ((op->kind == KV_TXN_PUT || op->kind == KV_TXN_REVOKE) && op->lease != 0)
+    if ((kv_op_stores_key(op) || kv_op_has(op, KV_ENDS_LEASE)) && op->lease != 0)
         ARRAY_PUSH((lease_ids *)ids, op->lease);
     return 0;
 }
