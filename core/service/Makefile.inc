@@ -72,6 +72,7 @@ libdkvcore_a_SOURCES += \
     core/service/values.h core/service/values.c \
     core/service/service.h \
     core/service/txn/delete.c \
+    core/service/txn/key_write.c core/service/txn/key_write.h \
     core/service/txn/lease_share.c \
     core/service/txn/lease_share.h \
     core/service/txn/leases.c \

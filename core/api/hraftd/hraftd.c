@@ -268,7 +268,7 @@ void route_hraftd_key(struct call *call, struct dkv_slice rest)
         }
         command.key = call_key(call);
         if (may(call, ACCESS_WRITE, command.key))
-            write_one_key(call, &command, 0, 0, answer_change);
+            write_one_key(call, &(struct service_key_write){.command = command}, answer_change);
         break;
     default:
         reply_empty(call, 405, 0);

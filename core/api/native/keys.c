@@ -233,16 +233,16 @@ bool route_key_takes_body(struct call *call)
 
 static void write_key(struct call *call, enum kv_op op)
 {
-    struct kv_command command = {.op = op, .key = call_key(call)};
-    uint64_t lease, ttl_ms;
+    struct service_key_write write = {.command = {.op = op, .key = call_key(call)}};
 
     if (!route_key_takes_body(call))
         return;
     if (op == KV_OP_PUT)
-        command.value = call->request->body;
-    if (!take_conditions(call, &command) || !params_take_lease(call, &lease, &ttl_ms))
+        write.command.value = call->request->body;
+    if (!take_conditions(call, &write.command) ||
+        !params_take_lease(call, &write.lease, &write.ttl_ms))
         return;
-    write_one_key(call, &command, lease, ttl_ms, write_done);
+    write_one_key(call, &write, write_done);
 }
 
 static void post_key(struct call *call)

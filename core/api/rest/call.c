@@ -13,6 +13,7 @@
 #include "common/scratch.h"
 #include "service/keys.h"
 #include "service/txn/txn.h"
+#include "service/txn/key_write.h"
 
 enum { FREE_CALLS_MAX = 256 };
 
@@ -79,6 +80,7 @@ struct call *call_new(struct api *api, struct http_request *request)
     call->dispatch_again = NULL;
     call->state = NULL;
     call->state_fini = NULL;
+    call->key_txn = NULL;
     service_op_init(&call->op, api->service, &front_end);
     api->live_count++;
     return call;
@@ -110,6 +112,7 @@ static void release(struct service_op *op)
     struct api *api = call->api;
 
     free_state(call);
+    service_key_txn_free(&call->key_txn);
     small_buf_fini(&call->key);
     dkv_assert(api->live_count > 0);
     api->live_count--;

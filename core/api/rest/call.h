@@ -46,6 +46,8 @@ struct call {
     service_done_fn *dispatch_again; /* from the router; NULL if the call cannot begin again */
     void *state;                     /* from call_new_state */
     void (*state_fini)(void *state);
+    struct service_key_txn *key_txn; /* These two are for write_one_key. */
+    service_done_fn *key_written;
     bool wants_etcd_metrics;
 };
 
