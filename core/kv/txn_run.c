@@ -2,19 +2,9 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-
-static int refuse(struct kv_txn_run *run, enum kv_txn_outcome refusal)
-{
-    run->refusal = refusal;
-    return KV_EREFUSED;
-}
+#include "kv/txn_run_private.h"
 
 /* --- the effects --- */
-
-static bool is_revoked(const struct kv_txn_run *run, uint64_t lease)
-{
-    return run->has_revoked && lease != 0 && kv_effects_have(run->effects, KV_TXN_REVOKE, lease);
-}
 
 /* The first write of a key, which has this record in the source (NULL: none).  Gives NULL beyond
  * the limits of an entry. */
@@ -34,7 +24,7 @@ static struct kv_write *add_write(struct kv_txn_run *run, struct dkv_slice key,
     *write = (struct kv_write){.key = key, .existed = old != NULL};
     if (old != NULL) {
         write->old_record = write->record = *old;
-        write->exists = !is_revoked(run, old->lease);
+        write->exists = !run__is_revoked(run, old->lease);
     }
     run->old_bytes += size;
     return write;
@@ -45,125 +35,10 @@ static int add_lease_op(struct kv_txn_run *run, const struct kv_txn_op *op)
     struct kv_effects *effects = run->effects;
 
     if (effects->lease_op_count == KV_LEASE_OPS_MAX)
-        return refuse(run, KV_OUTCOME_TOO_MANY);
+        return run__refuse(run, KV_OUTCOME_TOO_MANY);
     if (effects->lease_ops == NULL)
         effects->lease_ops = (const struct kv_txn_op **)xcalloc(KV_LEASE_OPS_MAX, sizeof(void *));
     effects->lease_ops[effects->lease_op_count++] = op;
-    return DKV_OK;
-}
-
-/* --- reading --- */
-
-static int charge(struct kv_txn_run *run, size_t keys, size_t bytes)
-{
-    run->read_keys += keys;
-    run->read_bytes += bytes;
-    return run->read_keys > KV_READ_KEYS_MAX || run->read_bytes > KV_READ_BYTES_MAX
-               ? refuse(run, KV_OUTCOME_TOO_MANY)
-               : DKV_OK;
-}
-
-/* The machine skips gets, so they must not count against the limits. */
-static bool is_get(const struct kv_source_read *read)
-{
-    return read->op != NULL && read->op->kind == KV_TXN_GET;
-}
-
-/* Does nothing for a pass that is resumed. */
-static int begin_pass(struct kv_txn_run *run, struct kv_source_read read, bool sees_writes)
-{
-    struct kv_txn_pass *pass = &run->pass;
-
-    if (pass->read.range != NULL)
-        return DKV_OK;
-    *pass = (struct kv_txn_pass){.read = read,
-                                 .sees_writes = sees_writes,
-                                 .next_write = kv_effects_position(run->effects, read.range->key)};
-    if (read.range->kind == KV_RANGE_KEY) {
-        pass->is_source_done =
-            sees_writes && kv_effects_find(run->effects, read.range->key) != NULL;
-        return DKV_OK;
-    }
-    run->source->seek(run->source, read.range);
-    return is_get(&read) ? DKV_OK : charge(run, KV_RANGE_COST_KEYS, 0);
-}
-
-/* Any other status than these two leaves the pass to be resumed. */
-static int end_pass(struct kv_txn_run *run, int status)
-{
-    if (status != DKV_OK && status != DKV_ENOENT)
-        return status;
-    run->pass.read.range = NULL;
-    return DKV_OK;
-}
-
-static int peek_source(struct kv_txn_run *run)
-{
-    struct kv_txn_pass *pass = &run->pass;
-    bool is_one_key = pass->read.range->kind == KV_RANGE_KEY;
-    int status;
-
-    if (pass->has_record || pass->is_source_done)
-        return DKV_OK;
-    pass->key = pass->read.range->key;
-    status = is_one_key ? run->source->get(run->source, &pass->read, &pass->record)
-                        : run->source->next(run->source, &pass->read, &pass->key, &pass->record);
-    if (status != DKV_OK && status != DKV_ENOENT)
-        return status;
-    pass->has_record = status == DKV_OK;
-    pass->is_source_done = is_one_key || !pass->has_record;
-    if (!pass->has_record || is_get(&pass->read))
-        return DKV_OK;
-    return charge(run, 1, kv_change_size(pass->key, &pass->record));
-}
-
-/* The next write of the range, unless the source's record comes first.  It hides one of its key. */
-static const struct kv_write *take_write(struct kv_txn_run *run)
-{
-    struct kv_txn_pass *pass = &run->pass;
-    const struct kv_write *write;
-    int order;
-
-    if (!pass->sees_writes || pass->next_write == run->effects->write_count)
-        return NULL;
-    write = kv_effects_at(run->effects, pass->next_write);
-    order = pass->has_record ? kv_key_compare(write->key, pass->key) : -1;
-    if (order > 0 || !kv_range_contains(pass->read.range, write->key))
-        return NULL;
-    pass->next_write++;
-    if (order == 0)
-        pass->has_record = false;
-    return write;
-}
-
-/* DKV_ENOENT at the end of the range. */
-static int next_record(struct kv_txn_run *run, struct dkv_slice *key_out,
-                       struct kv_record *record_out)
-{
-    struct kv_txn_pass *pass = &run->pass;
-
-    for (bool exists = false; !exists;) {
-        int status = budget_is_spent(run->budget) ? KV_EYIELD : peek_source(run);
-        const struct kv_write *write;
-
-        if (status != DKV_OK)
-            return status;
-        write = take_write(run);
-        if (write != NULL) {
-            *key_out = write->key;
-            *record_out = write->record;
-            exists = write->exists;
-        } else if (pass->has_record) {
-            pass->has_record = false;
-            *key_out = pass->key;
-            *record_out = pass->record;
-            exists = !pass->sees_writes || !is_revoked(run, record_out->lease);
-        } else {
-            return DKV_ENOENT;
-        }
-        budget_spend(run->budget, BUDGET_KEY + key_out->len);
-    }
-    pass->has_given = true;
     return DKV_OK;
 }
 
@@ -176,10 +51,10 @@ static int judge(struct kv_txn_run *run, const struct kv_condition *condition, b
                                         .needs_values = condition->target == KV_TARGET_VALUE};
     struct kv_record record;
     struct dkv_slice key;
-    int status = begin_pass(run, read, sees_writes);
+    int status = pass__begin(run, read, sees_writes);
 
     *holds_out = true;
-    while (status == DKV_OK && *holds_out && (status = next_record(run, &key, &record)) == DKV_OK) {
+    while (status == DKV_OK && *holds_out && (status = pass__next(run, &key, &record)) == DKV_OK) {
         if (read.needs_values) {
             budget_spend(run->budget, KV_DECOMPRESS_WORK * kv_record_value_len(&record));
             status = kv_record_decompress(run->decompressor, &record);
@@ -190,7 +65,7 @@ static int judge(struct kv_txn_run *run, const struct kv_condition *condition, b
     }
     if (!run->pass.has_given)
         *holds_out = kv_condition_holds(condition, NULL);
-    return end_pass(run, status);
+    return pass__end(run, status);
 }
 
 /* --- operations --- */
@@ -254,21 +129,21 @@ static int run_get(struct kv_txn_run *run, const struct kv_txn_op *op)
     struct kv_source_read *read = &run->pass.read;
     struct kv_record record;
     struct dkv_slice key;
-    int status = begin_pass(run, (struct kv_source_read){.range = &op->range, .op = op}, true);
+    int status = pass__begin(run, (struct kv_source_read){.range = &op->range, .op = op}, true);
 
     while (status == DKV_OK) {
         bool only_counts = (op->flags & KV_GET_COUNT_ONLY) || run->op_result.has_more;
 
         if (only_counts && can_source_count(run, op))
-            return end_pass(run, count_range(run, &op->range));
+            return pass__end(run, count_range(run, &op->range));
         read->needs_values = !only_counts && !(op->flags & KV_GET_KEYS_ONLY);
         /* One key beyond a limit tells whether there are more. */
         read->expected = only_counts || op->limit == 0 ? 0 : op->limit - run->op_result.count + 1;
-        status = next_record(run, &key, &record);
+        status = pass__next(run, &key, &record);
         if (status == DKV_OK && !get_record(run, key, record))
             break;
     }
-    return end_pass(run, status);
+    return pass__end(run, status);
 }
 
 /* False: the key is beyond the limits of an entry. */
@@ -298,17 +173,17 @@ static int run_delete(struct kv_txn_run *run, const struct kv_txn_op *op)
         .range = &op->range, .op = op, .needs_values = op->flags & KV_OP_PREVIOUS};
     struct kv_record record;
     struct dkv_slice key;
-    int status = begin_pass(run, read, true);
+    int status = pass__begin(run, read, true);
 
-    while (status == DKV_OK && (status = next_record(run, &key, &record)) == DKV_OK) {
+    while (status == DKV_OK && (status = pass__next(run, &key, &record)) == DKV_OK) {
         if (delete_record(run, key, &record))
             continue;
         if (!(op->flags & KV_DELETE_STEP))
-            return refuse(run, KV_OUTCOME_TOO_MANY);
+            return run__refuse(run, KV_OUTCOME_TOO_MANY);
         run->is_partial = run->op_result.has_more = true;
         break;
     }
-    return end_pass(run, status);
+    return pass__end(run, status);
 }
 
 /* The caller may attach to the lease, or revoke it. */
@@ -318,15 +193,15 @@ static int check_lease(struct kv_txn_run *run, uint64_t id)
     struct kv_source *source = run->source;
     const struct kv_lease *lease;
 
-    if (is_revoked(run, id))
-        return refuse(run, KV_OUTCOME_NO_LEASE);
+    if (run__is_revoked(run, id))
+        return run__refuse(run, KV_OUTCOME_NO_LEASE);
     if (source->lease == NULL || kv_effects_have(run->effects, KV_TXN_GRANT, id))
         return DKV_OK;
     lease = source->lease(source, id);
     if (lease == NULL)
-        return refuse(run, KV_OUTCOME_NO_LEASE);
+        return run__refuse(run, KV_OUTCOME_NO_LEASE);
     if (!kv_lease_allows(lease->owner, txn->caller, txn->flags & KV_TXN_ADMIN))
-        return refuse(run, KV_OUTCOME_NOT_OWNER);
+        return run__refuse(run, KV_OUTCOME_NOT_OWNER);
     return DKV_OK;
 }
 
@@ -346,11 +221,11 @@ static int write_of(struct kv_txn_run *run, const struct kv_txn_op *op, struct k
         return DKV_OK;
     status = source->get(source, &read, &old);
     if (status == DKV_OK)
-        status = charge(run, 1, kv_change_size(key, &old));
+        status = run__charge(run, 1, kv_change_size(key, &old));
     if (status != DKV_OK && status != DKV_ENOENT)
         return status;
     *write_out = add_write(run, key, status == DKV_OK ? &old : NULL);
-    return *write_out != NULL ? DKV_OK : refuse(run, KV_OUTCOME_TOO_MANY);
+    return *write_out != NULL ? DKV_OK : run__refuse(run, KV_OUTCOME_TOO_MANY);
 }
 
 static int run_put(struct kv_txn_run *run, const struct kv_txn_op *op)
@@ -364,7 +239,7 @@ static int run_put(struct kv_txn_run *run, const struct kv_txn_op *op)
     if (status != DKV_OK)
         return status;
     if (!write->exists && (op->flags & (KV_PUT_IGNORE_VALUE | KV_PUT_IGNORE_LEASE)))
-        return refuse(run, KV_OUTCOME_NO_KEY);
+        return run__refuse(run, KV_OUTCOME_NO_KEY);
     if (!write->exists)
         write->record = (struct kv_record){.is_lock = run->marks_lock && op->lease != 0,
                                            .create_revision = revision,
@@ -393,7 +268,7 @@ static int run_grant(struct kv_txn_run *run, const struct kv_txn_op *op)
 
     if (kv_effects_have(run->effects, KV_TXN_GRANT, op->lease) ||
         (source->lease != NULL && source->lease(source, op->lease) != NULL))
-        return refuse(run, KV_OUTCOME_LEASE_EXISTS);
+        return run__refuse(run, KV_OUTCOME_LEASE_EXISTS);
     return add_lease_op(run, op);
 }
 
@@ -416,7 +291,7 @@ static int run_require(struct kv_txn_run *run, const struct kv_txn_op *op)
     bool holds;
     int status = judge(run, op->condition, true, &holds);
 
-    return status == DKV_OK && !holds ? refuse(run, KV_OUTCOME_REQUIRE) : status;
+    return status == DKV_OK && !holds ? run__refuse(run, KV_OUTCOME_REQUIRE) : status;
 }
 
 static int run_op(struct kv_txn_run *run, const struct kv_txn_op *op)
