@@ -13,6 +13,7 @@ libdkvcore_a_SOURCES += \
     core/api/native/cluster.h core/api/native/cluster.c \
     core/api/native/archive.h core/api/native/archive.c \
     core/api/native/certificates.h core/api/native/certificates.c \
+    core/api/native/add.c \
     core/api/native/count.c \
     core/api/native/delete.c \
     core/api/native/health.c \

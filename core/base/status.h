@@ -124,6 +124,8 @@ enum status_reach {
     X(SERVICE_ENO_KEY, TO_ETCD)                                                                    \
     X(SERVICE_ETOO_MANY_CHANGES, TO_ALL)                                                           \
     X(SERVICE_EKEY_REUSED, TO_NATIVE | TO_HRAFTD)                                                  \
+    X(SERVICE_EOUT_OF_BOUNDS, TO_NATIVE)                                                           \
+    X(SERVICE_ENOT_A_NUMBER, TO_NATIVE)                                                            \
                                                                                                    \
     /* A wait or an attempt at a lock ends. */                                                     \
     X(SERVICE_ETOO_MANY_WAITING, TO_NATIVE) /* There is no room for another waiter. */             \

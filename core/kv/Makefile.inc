@@ -7,6 +7,7 @@ libdkvcore_a_SOURCES += \
     core/kv/trailer.h core/kv/trailer.c \
     core/kv/log_time.h core/kv/log_time.c \
     core/kv/lease.h core/kv/lease.c \
+    core/kv/number.h core/kv/number.c \
     core/kv/reader.h core/kv/reader.c \
     core/kv/receipt.h core/kv/receipt.c \
     core/kv/revoked.h \

@@ -14,11 +14,13 @@ struct dkv_slice kv_receipt_key(uint8_t to[KV_RECEIPT_KEY_BYTES],
 struct dkv_slice kv_receipt_encode(uint8_t to[KV_RECEIPT_VALUE_BYTES],
                                    const struct kv_receipt *receipt)
 {
+    const struct kv_result *result = &receipt->result;
     uint8_t *numbers = to + KV_RECEIPT_HASH_BYTES;
 
     memcpy(to, receipt->request, KV_RECEIPT_HASH_BYTES);
-    put_u32(numbers, receipt->result.outcome);
-    put_u64(numbers + 4, receipt->result.revision);
+    put_u32(numbers, result->outcome);
+    put_u64(numbers + 4,
+            kv_result_has_number(result) ? (uint64_t)result->number : result->revision);
     put_u64(numbers + 12, receipt->deadline_ms);
     return (struct dkv_slice){to, KV_RECEIPT_VALUE_BYTES};
 }
@@ -35,7 +37,11 @@ int kv_receipt_decode(struct dkv_slice key, struct dkv_slice value, struct kv_re
     memcpy(receipt_out->name, (const uint8_t *)key.data + KV_OWN_PREFIX_BYTES,
            KV_RECEIPT_HASH_BYTES);
     memcpy(receipt_out->request, value.data, KV_RECEIPT_HASH_BYTES);
-    receipt_out->result = (struct kv_result){get_u32(numbers), get_u64(numbers + 4)};
+    receipt_out->result = (struct kv_result){.outcome = get_u32(numbers)};
+    if (kv_result_has_number(&receipt_out->result))
+        receipt_out->result.number = (int64_t)get_u64(numbers + 4);
+    else
+        receipt_out->result.revision = get_u64(numbers + 4);
     receipt_out->deadline_ms = get_u64(numbers + 12);
     return receipt_out->deadline_ms != 0 ? DKV_OK : DKV_ECORRUPT;
 }

@@ -2,6 +2,9 @@
  *
  *   "\0i" name     request[16] | u32 outcome | u64 revision | u64 deadline_ms
  *
+ * A result with a number has that in place of its revision, which is that of the receipt's record.
+ * So all receipts have one size, and dkvctl 0.10 still verifies a backup that has such a receipt.
+ *
  * Name and request are the first 16 bytes of cryptographic hashes, which the proposer makes. */
 #ifndef KV_RECEIPT_H
 #define KV_RECEIPT_H
@@ -19,8 +22,8 @@ enum {
 struct kv_receipt {
     uint8_t name[KV_RECEIPT_HASH_BYTES];    /* of the caller and the idempotency key */
     uint8_t request[KV_RECEIPT_HASH_BYTES]; /* of what was asked for */
-    struct kv_result result;
-    uint64_t deadline_ms; /* by kv_state.clock_ms */
+    struct kv_result result;                /* With a number, it is decoded without its revision. */
+    uint64_t deadline_ms;                   /* by kv_state.clock_ms */
 };
 
 /* Each writes into `to` and gives a slice of it. */

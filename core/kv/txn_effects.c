@@ -13,6 +13,7 @@ void kv_effects_fini(struct kv_effects *effects)
     free(effects->order);
     free(effects->steps.at);
     free((void *)effects->lease_ops);
+    kv_arena_fini(&effects->sums);
     *effects = (struct kv_effects){0};
 }
 

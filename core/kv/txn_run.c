@@ -48,9 +48,10 @@ static int judge(struct kv_txn_run *run, const struct kv_condition *condition, b
                  bool *holds_out)
 {
     const struct kv_source_read read = {.range = &condition->range,
-                                        .needs_values = condition->target == KV_TARGET_VALUE};
+                                        .needs_values = kv_condition_reads_value(condition)};
     struct kv_record record;
     struct dkv_slice key;
+    int64_t number;
     int status = pass__begin(run, read, sees_writes);
 
     *holds_out = true;
@@ -61,6 +62,8 @@ static int judge(struct kv_txn_run *run, const struct kv_condition *condition, b
         }
         if (status != DKV_OK)
             return status == DKV_ECORRUPT ? KV_EDAMAGED : status;
+        if (condition->target == KV_TARGET_NUMBER && !kv_number_of_record(&record, &number))
+            return run__refuse(run, KV_OUTCOME_NOT_A_NUMBER);
         *holds_out = kv_condition_holds(condition, &record);
     }
     if (!run->pass.has_given)
@@ -207,10 +210,10 @@ static int check_lease(struct kv_txn_run *run, uint64_t id)
 
 static int write_of(struct kv_txn_run *run, const struct kv_txn_op *op, struct kv_write **write_out)
 {
-    const struct kv_source_read read = {.range = &op->range,
-                                        .op = op,
-                                        .needs_values =
-                                            op->flags & (KV_OP_PREVIOUS | KV_PUT_IGNORE_VALUE)};
+    bool needs_values =
+        kv_op_has(op, KV_READS_KEYS) || (op->flags & (KV_OP_PREVIOUS | KV_PUT_IGNORE_VALUE));
+    const struct kv_source_read read = {
+        .range = &op->range, .op = op, .needs_values = needs_values};
     struct dkv_slice key = op->range.key;
     struct kv_source *source = run->source;
     struct kv_record old;
@@ -228,9 +231,22 @@ static int write_of(struct kv_txn_run *run, const struct kv_txn_op *op, struct k
     return *write_out != NULL ? DKV_OK : run__refuse(run, KV_OUTCOME_TOO_MANY);
 }
 
+/* Begins the next version of a key.  A new key gets the lease of the operation. */
+static void store(struct kv_txn_run *run, const struct kv_txn_op *op, struct kv_write *write)
+{
+    if (!write->exists)
+        write->record = (struct kv_record){.is_lock = run->marks_lock && op->lease != 0,
+                                           .create_revision = run->revision,
+                                           .lease = op->lease};
+    run->op_result.count = write->exists;
+    write->exists = true;
+    kv_effects_add_step(run->effects, write);
+    write->record.changes++;
+    write->record.revision = run->revision;
+}
+
 static int run_put(struct kv_txn_run *run, const struct kv_txn_op *op)
 {
-    uint64_t revision = run->revision;
     struct kv_write *write = NULL;
     int status = op->lease != 0 ? check_lease(run, op->lease) : DKV_OK;
 
@@ -240,17 +256,9 @@ static int run_put(struct kv_txn_run *run, const struct kv_txn_op *op)
         return status;
     if (!write->exists && (op->flags & (KV_PUT_IGNORE_VALUE | KV_PUT_IGNORE_LEASE)))
         return run__refuse(run, KV_OUTCOME_NO_KEY);
-    if (!write->exists)
-        write->record = (struct kv_record){.is_lock = run->marks_lock && op->lease != 0,
-                                           .create_revision = revision,
-                                           .lease = op->lease};
-    else if (op->flags & KV_OP_PREVIOUS)
+    if (write->exists && (op->flags & KV_OP_PREVIOUS))
         (void)show(run, write->key, &write->record);
-    run->op_result.count = write->exists;
-    write->exists = true;
-    kv_effects_add_step(run->effects, write);
-    write->record.changes++;
-    write->record.revision = revision;
+    store(run, op, write);
     if (!(op->flags & KV_PUT_IGNORE_VALUE)) {
         write->record.value = op->value;
         write->record.plain_len = op->plain_len;
@@ -259,6 +267,28 @@ static int run_put(struct kv_txn_run *run, const struct kv_txn_op *op)
         write->record.lease = op->lease;
         write->record.is_lock = false;
     }
+    return DKV_OK;
+}
+
+static int run_add(struct kv_txn_run *run, const struct kv_txn_op *op)
+{
+    struct kv_write *write = NULL;
+    int status = write_of(run, op, &write);
+    int64_t number, sum;
+
+    if (status == DKV_OK && !write->exists && op->lease != 0)
+        status = check_lease(run, op->lease);
+    if (status != DKV_OK)
+        return status;
+    if (!kv_number_of_record(write->exists ? &write->record : NULL, &number))
+        return run__refuse(run, KV_OUTCOME_NOT_A_NUMBER);
+    if (!kv_addition_apply(&op->addition, number, &sum))
+        return run__refuse(run, KV_OUTCOME_OUT_OF_BOUNDS);
+    store(run, op, write);
+    write->record.value =
+        kv_number_format(kv_arena_alloc(&run->effects->sums, KV_NUMBER_TEXT_SIZE), sum);
+    run->last_sum = run->op_result.sum = sum;
+    run->has_added = true;
     return DKV_OK;
 }
 
@@ -303,6 +333,8 @@ static int run_op(struct kv_txn_run *run, const struct kv_txn_op *op)
         return run_put(run, op);
     case KV_TXN_DELETE:
         return run_delete(run, op);
+    case KV_TXN_ADD:
+        return run_add(run, op);
     case KV_TXN_GRANT:
         return run_grant(run, op);
     case KV_TXN_REVOKE:
@@ -421,15 +453,16 @@ static int plain_result(const struct kv_txn_run *run, bool succeeded, struct kv_
 
     dkv_assert(block->then_count > 0);
     op = &block->then_ops[block->then_count - 1];
-    *result_out = (struct kv_result){KV_OUTCOME_DELETED, run->revision};
-    if (succeeded && op->kind == KV_TXN_PUT)
+    *result_out = (struct kv_result){.outcome = KV_OUTCOME_DELETED, .revision = run->revision};
+    if (succeeded && kv_op_stores_key(op))
         result_out->outcome = run->op_result.count > 0 ? KV_OUTCOME_REPLACED : KV_OUTCOME_CREATED;
     else if (succeeded && run->op_result.count == 0)
-        *result_out = (struct kv_result){KV_OUTCOME_NOT_FOUND, 0};
+        *result_out = (struct kv_result){.outcome = KV_OUTCOME_NOT_FOUND, .revision = 0};
     if (succeeded)
         return DKV_OK;
     status = run->source->get(run->source, &(struct kv_source_read){.range = &op->range}, &record);
-    *result_out = (struct kv_result){KV_OUTCOME_CONDITION, status == DKV_OK ? record.revision : 0};
+    *result_out = (struct kv_result){.outcome = KV_OUTCOME_CONDITION,
+                                     .revision = status == DKV_OK ? record.revision : 0};
     return status == DKV_ENOENT ? DKV_OK : status;
 }
 
@@ -450,8 +483,21 @@ static int evaluate(struct kv_txn_run *run, struct kv_result *result_out)
     outcome = succeeded ? KV_OUTCOME_SUCCEEDED : KV_OUTCOME_ELSE;
     if (run->is_partial)
         outcome = KV_OUTCOME_PARTIAL;
-    *result_out = (struct kv_result){outcome | deleted << KV_RESULT_DELETED_SHIFT, run->revision};
+    *result_out = (struct kv_result){.outcome = outcome | deleted << KV_RESULT_DELETED_SHIFT,
+                                     .revision = run->revision};
     return DKV_OK;
+}
+
+/* The index of the outermost condition or operation at which the run stands. */
+static uint32_t current_member(const struct kv_txn_run *run)
+{
+    const struct kv_txn_frame *frame = &run->frames[0];
+    size_t before =
+        frame->block->condition_count + (frame->succeeded ? 0 : frame->block->then_count);
+
+    _Static_assert(KV_TXN_V4_MEMBERS_MAX <= UINT32_MAX >> KV_RESULT_MEMBER_SHIFT,
+                   "it fits a result");
+    return (uint32_t)((frame->is_judged ? before : 0) + frame->next);
 }
 
 int kv_txn_run(struct kv_txn_run *run, struct kv_result *result_out)
@@ -461,12 +507,19 @@ int kv_txn_run(struct kv_txn_run *run, struct kv_result *result_out)
     if (run->frames[0].block == NULL) {
         run->effects->write_count = run->effects->steps.count = 0;
         run->effects->lease_op_count = 0;
+        kv_arena_reset(&run->effects->sums);
         enter_block(run, &run->txn->block);
     }
     status = evaluate(run, result_out);
+    if (status == DKV_OK && run->has_added) {
+        result_out->outcome |= KV_RESULT_HAS_NUMBER;
+        result_out->number = run->last_sum;
+    }
     if (status == KV_EREFUSED) {
         dkv_assert(run->refusal >= KV_OUTCOME_REQUIRE);
-        *result_out = (struct kv_result){run->refusal, run->revision};
+        *result_out = (struct kv_result){.outcome = run->refusal, .revision = run->revision};
+        if (kv_result_has_member(result_out))
+            result_out->outcome |= current_member(run) << KV_RESULT_MEMBER_SHIFT;
         status = DKV_OK;
         run->effects->write_count = run->effects->lease_op_count = run->effects->steps.count = 0;
     }

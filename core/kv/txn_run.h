@@ -11,6 +11,7 @@
 #include "base/array.h"
 #include "base/budget.h"
 #include "base/status.h"
+#include "kv/machine/arena.h"
 #include "kv/txn.h"
 #include "kv/value.h"
 
@@ -41,7 +42,8 @@ struct kv_source {
 
 struct kv_op_result {
     uint64_t
-        count; /* get: records given, or all with KV_GET_COUNT*; delete: keys; put: 1 if replaced */
+        count; /* get: records given, or all with KV_GET_COUNT*; delete: keys; put, add: 1 if replaced */
+    int64_t sum;    /* add */
     bool has_more;  /* get, KV_DELETE_STEP: the range has further keys */
     bool succeeded; /* inner: its `then` branch runs */
 };
@@ -75,10 +77,11 @@ struct kv_effects {
     struct kv_write *writes;
     uint16_t *order; /* their indexes, in the order of their keys */
     size_t write_count, write_cap;
-    ARRAY(uint16_t) steps; /* the index of a write for each put or delete of its key, in order */
+    ARRAY(uint16_t) steps; /* the index of a write for each change of its key, in order */
     const struct kv_txn_op *
         *lease_ops; /* grants and revokes in order; a lease has one of each at most */
     size_t lease_op_count;
+    struct kv_arena sums; /* the values that adds write */
 };
 
 void kv_effects_fini(struct kv_effects *effects);
@@ -87,7 +90,7 @@ size_t kv_effects_position(const struct kv_effects *effects, struct dkv_slice ke
 struct kv_write *kv_effects_at(const struct kv_effects *effects, size_t position);
 /* Makes room for a write at its position.  Earlier pointers to writes become invalid. */
 struct kv_write *kv_effects_insert(struct kv_effects *effects, size_t position);
-/* Records that an operation has put or deleted the key of this write. */
+/* Records that an operation has changed the key of this write. */
 void kv_effects_add_step(struct kv_effects *effects, struct kv_write *write);
 /* The write of a step, or NULL if a later step changes its key again. */
 const struct kv_write *kv_effects_of_step(const struct kv_effects *effects, size_t step);
@@ -134,7 +137,8 @@ struct kv_txn_run {
     struct kv_txn_pass pass;
     size_t read_keys, read_bytes; /* against KV_READ_* */
     size_t old_bytes;             /* of the writes, against KV_CHANGE_BYTES_MAX */
-    bool has_revoked, is_partial;
+    int64_t last_sum;
+    bool has_revoked, is_partial, has_added;
     enum kv_txn_outcome refusal;
 };
 

@@ -1,4 +1,4 @@
-/* GET, HEAD, PUT and DELETE /kv/{key}: raw bytes, revisions as ETags, conditions as headers. */
+/* /kv/{key}: raw bytes, revisions as ETags, conditions as headers. */
 #include "api/rest/routes.h"
 
 #include <string.h>
@@ -176,6 +176,13 @@ static bool take_conditions(struct call *call, struct kv_command *command)
     return true;
 }
 
+static void reply_sum(struct call *call, const struct kv_result *result)
+{
+    char text[KV_NUMBER_TEXT_SIZE];
+
+    reply_value(call, result->revision, kv_number_format(text, result->number));
+}
+
 static void write_done(struct service_op *op, int status)
 {
     struct call *call = call_of(op);
@@ -183,6 +190,15 @@ static void write_done(struct service_op *op, int status)
 
     if (!call_succeeded(call, status))
         return;
+    if (kv_result_has_number(result)) {
+        reply_sum(call, result);
+        return;
+    }
+    if (kv_result_outcome(result) == KV_OUTCOME_REQUIRE) {
+        reply_problem(call, &problem_not_found,
+                      "there is no such key, so it has no lease to keep; it may have expired");
+        return;
+    }
     switch ((enum kv_outcome)kv_result_outcome(result)) {
     case KV_OUTCOME_CREATED:
         reply_empty(call, 201, result->revision);
@@ -231,26 +247,43 @@ bool route_key_takes_body(struct call *call)
     return true;
 }
 
+void route_key_write(struct call *call, struct service_key_write *write)
+{
+    if (take_conditions(call, &write->command))
+        write_one_key(call, write, write_done);
+}
+
+static bool take_lease(struct call *call, struct service_key_write *write)
+{
+    write->keeps_lease = http_query_is(call_query(call, "lease"), "keep");
+    if (!write->keeps_lease)
+        return params_take_lease(call, &write->lease, &write->ttl_ms);
+    if (call_query(call, "ttl").data == NULL)
+        return true;
+    reply_problem(call, &problem_bad_query,
+                  "lease=keep and ttl exclude each other; ttl makes a lease of its own");
+    return false;
+}
+
 static void write_key(struct call *call, enum kv_op op)
 {
     struct service_key_write write = {.command = {.op = op, .key = call_key(call)}};
 
-    if (!route_key_takes_body(call))
-        return;
     if (op == KV_OP_PUT)
         write.command.value = call->request->body;
-    if (!take_conditions(call, &write.command) ||
-        !params_take_lease(call, &write.lease, &write.ttl_ms))
-        return;
-    write_one_key(call, &write, write_done);
+    if (route_key_takes_body(call) && take_lease(call, &write))
+        route_key_write(call, &write);
 }
 
 static void post_key(struct call *call)
 {
-    if (call_query(call, "touch").data != NULL)
+    if (call_query(call, "add").data != NULL)
+        route_add(call);
+    else if (call_query(call, "touch").data != NULL)
         route_touch(call);
     else
-        reply_problem(call, &problem_bad_query, "POST takes touch=1; to store a value, use PUT");
+        reply_problem(call, &problem_bad_query,
+                      "POST takes add=N or touch=1; to store a value, use PUT");
 }
 
 void route_key(struct call *call, struct dkv_slice rest)

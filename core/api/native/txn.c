@@ -60,7 +60,7 @@ static void begin_result(void *ctx, const struct kv_txn_op *op, bool succeeded)
     struct txn_state *s = ctx;
 
     (void)succeeded;
-    if (op->kind == KV_TXN_INNER || op->kind == KV_TXN_GRANT)
+    if (!kv_op_has(op, KV_NAMES_KEYS))
         return;
     begin_answer(s, "[");
     json_bytes_separate(&s->answer);
@@ -110,12 +110,14 @@ static void end_result(void *ctx, const struct kv_txn_op *op, const struct kv_op
     struct txn_state *s = ctx;
     char id[PARAMS_LEASE_TEXT_SIZE];
 
-    if (op->kind == KV_TXN_INNER || op->kind == KV_TXN_GRANT) {
+    if (!kv_op_has(op, KV_NAMES_KEYS)) {
         s->granted = op->lease;
         return;
     }
     if (op->kind == KV_TXN_DELETE)
         buf_addf(&s->answer, "\"deleted\":%" PRIu64, result->count);
+    if (op->kind == KV_TXN_ADD)
+        buf_addf(&s->answer, "\"value\":\"%" PRId64 "\"", result->sum);
     if (op->kind == KV_TXN_PUT && s->granted != 0)
         buf_addf(&s->answer, "\"lease\":\"%s\"", params_format_lease(s->granted, id));
     if (op->kind == KV_TXN_GET)
@@ -143,6 +145,18 @@ static void reply_without_results(struct call *call, uint64_t revision)
                   revision, revision - 1);
 }
 
+/* Only a put that keeps its lease has a `require` here. */
+static void reply_refusal(struct call *call, struct txn_state *s, int status)
+{
+    call->place = txn_body_place(&s->body, &s->txn, status, s->place);
+    if (status != DKV_OK)
+        reply_status(call, status);
+    else
+        reply_problem(call, &problem_not_found,
+                      "the key of a put with \"lease\":\"keep\" does not exist, and may have "
+                      "expired; nothing was changed");
+}
+
 static void txn_done(struct service_op *op, int status)
 {
     struct call *call = call_of(op);
@@ -156,9 +170,9 @@ static void txn_done(struct service_op *op, int status)
         call_free(call);
         return;
     }
-    if (status != DKV_OK) {
-        call->place = txn_body_place(&s->body, &s->txn, status, s->place);
-        reply_status(call, status);
+    call->is_replayed = kv_result_is_replayed(&s->txn.result);
+    if (status != DKV_OK || kv_result_outcome(&s->txn.result) == KV_OUTCOME_REQUIRE) {
+        reply_refusal(call, s, status);
         return;
     }
     if (s->is_shed && !op->is_write) {
@@ -176,7 +190,6 @@ static void txn_done(struct service_op *op, int status)
         buf_reset(&s->answer);
     begin_answer(s, has_results ? "[" : "null");
     buf_add_text(&s->answer, has_results ? "]}\n" : "}\n");
-    call->is_replayed = kv_result_is_replayed(&s->txn.result);
     reply_with(call, 200, &fields, s->answer.data, s->answer.len);
 }
 
@@ -201,7 +214,7 @@ static void run(struct call *call)
         access_log_set_txn(&call->request->log_entry, &s->txn.txn);
     if (s->txn.consistency == SERVICE_STALE && !kv_txn_is_read_only(&s->txn.txn))
         reply_problem(call, &problem_bad_query,
-                      "consistency=stale is only for transactions without put and delete");
+                      "consistency=stale is only for transactions without put, add and delete");
     else if (s->body.op_count > (size_t)2 * KV_TXN_LIST_MAX)
         service_defer(&call->op, run_parsed);
     else

@@ -11,11 +11,15 @@
 /* The margin lets a list that is somewhat too long get its count. */
 enum { VALUES_MARGIN = 18000, VALUES_PER_LIST_PLACE = 16 };
 
-/* An inner transaction, so that the grant takes no place in its list. */
-struct put_with_ttl {
+/* A write after the grant for its ttl, or after the `require` for "keep".  They are an inner
+ * transaction, so that they take one place in their list. */
+struct op_pair {
     struct kv_txn_block block;
     struct kv_txn_op ops[2];
+    struct kv_condition exists;
 };
+
+static const char *const op_names[] = {"put", "get", "delete", "add", NULL};
 
 struct reader {
     struct call *call;
@@ -39,9 +43,14 @@ static bool read_key(const struct fields *f, struct kv_range *range_out)
     return true;
 }
 
+static bool has_either(const struct fields *f, const char *name, const char *name_b64)
+{
+    return body_get(f->object, name) != NULL || body_get(f->object, name_b64) != NULL;
+}
+
 static bool read_range(const struct fields *f, struct kv_range *range_out)
 {
-    bool has_key = body_get(f->object, "key") != NULL || body_get(f->object, "key_b64") != NULL;
+    bool has_key = has_either(f, "key", "key_b64");
 
     if (!fields_take_bytes(f, "prefix", "prefix_b64", &range_out->key))
         return false;
@@ -49,6 +58,19 @@ static bool read_range(const struct fields *f, struct kv_range *range_out)
         return fields_refuse(f, NULL, &problem_bad_body, "give either key or prefix");
     range_out->kind = has_key ? KV_RANGE_KEY : KV_RANGE_PREFIX;
     return !has_key || read_key(f, range_out);
+}
+
+static bool read_bounds(const struct fields *f, struct kv_range *range_out)
+{
+    *range_out = (struct kv_range){KV_RANGE_BETWEEN, {"", 0}, {"", 0}};
+    if (has_either(f, "key", "key_b64") || has_either(f, "prefix", "prefix_b64"))
+        return fields_refuse(f, NULL, &problem_bad_body,
+                             "from and to go with neither key nor prefix");
+    if (!fields_take_bytes(f, "from", "from_b64", &range_out->key) ||
+        !fields_take_bytes(f, "to", "to_b64", &range_out->end))
+        return false;
+    return range_out->end.len == 0 || kv_key_compare(range_out->key, range_out->end) <= 0 ||
+           fields_refuse(f, "from", &problem_bad_body, "it is above to; from is the lower bound");
 }
 
 /* --- conditions --- */
@@ -75,12 +97,27 @@ static const struct target *find_target(const json_t *object)
     return found;
 }
 
+/* A string compares bytes, and a number compares numbers. */
+static bool read_value(const struct fields *f, struct kv_condition *condition)
+{
+    const json_t *value = body_get(f->object, "value");
+    int64_t number = 0;
+
+    if (!json_is_number(value))
+        return fields_take_bytes(f, "value", "value_b64", &condition->value);
+    if (!fields_take_integer(f, "value", &number))
+        return false;
+    condition->target = KV_TARGET_NUMBER;
+    condition->number = (uint64_t)number;
+    return true;
+}
+
 static bool read_operand(const struct fields *f, const char *name, struct kv_condition *condition)
 {
     bool exists = false;
 
     if (condition->target == KV_TARGET_VALUE)
-        return fields_take_bytes(f, "value", "value_b64", &condition->value);
+        return read_value(f, condition);
     if (condition->target == KV_TARGET_LEASE)
         return slice_is(body_text(body_get(f->object, name)), "0000000000000000") ||
                fields_take_lease(f, name, &condition->number);
@@ -130,38 +167,77 @@ static bool read_condition(const struct fields *f, struct kv_condition *conditio
 
 /* --- operations --- */
 
+/* Moves the operation to the second place of its pair.  The caller fills the first. */
+static struct op_pair *make_pair(struct txn_body *body, struct kv_txn_op *op)
+{
+    struct op_pair *pair;
+
+    if (body->pairs == NULL)
+        body->pairs = xcalloc(body->op_count, sizeof(*pair));
+    pair = &body->pairs[op - body->ops];
+    pair->ops[1] = *op;
+    pair->block = (struct kv_txn_block){.then_ops = pair->ops, .then_count = 2};
+    *op = (struct kv_txn_op){.kind = KV_TXN_INNER, .inner = &pair->block};
+    return pair;
+}
+
 static void add_grant(const struct reader *r, struct kv_txn_op *op, uint64_t ttl_ms)
 {
-    struct txn_body *body = r->body;
-    struct put_with_ttl *both;
+    struct op_pair *pair = make_pair(r->body, op);
 
-    if (body->puts_with_ttl == NULL)
-        body->puts_with_ttl = xcalloc(body->op_count, sizeof(*both));
-    both = &body->puts_with_ttl[op - body->ops];
-    op->lease = service_txn_new_lease(&r->call->op, r->txn);
-    both->ops[0] = (struct kv_txn_op){
-        .kind = KV_TXN_GRANT, .flags = KV_GRANT_UNTIL_EMPTY, .lease = op->lease, .ttl_ms = ttl_ms};
-    both->ops[1] = *op;
-    both->block = (struct kv_txn_block){.then_ops = both->ops, .then_count = 2};
-    *op = (struct kv_txn_op){.kind = KV_TXN_INNER, .inner = &both->block};
+    pair->ops[1].lease = service_txn_new_lease(&r->call->op, r->txn);
+    pair->ops[0] = kv_grant_for_key(pair->ops[1].lease, ttl_ms);
+}
+
+static void keep_lease(const struct reader *r, struct kv_txn_op *op)
+{
+    struct op_pair *pair = make_pair(r->body, op);
+
+    pair->ops[0] = kv_put_keep_lease(&pair->ops[1], &pair->exists);
 }
 
 static bool read_put(const struct reader *r, const struct fields *f, struct kv_txn_op *op)
 {
     static const char *const names[] = {"key",   "key_b64", "value", "value_b64",
                                         "lease", "ttl",     NULL};
+    bool keeps_lease = slice_is(body_text(body_get(f->object, "lease")), "keep");
     uint64_t ttl_ms = 0;
 
     op->kind = KV_TXN_PUT;
     if (!fields_check(f, names) || !read_key(f, &op->range) ||
         !fields_take_bytes(f, "value", "value_b64", &op->value) ||
-        !fields_take_lease(f, "lease", &op->lease) || !fields_take_ttl(f, "ttl", &ttl_ms))
+        (!keeps_lease && !fields_take_lease(f, "lease", &op->lease)) ||
+        !fields_take_ttl(f, "ttl", &ttl_ms))
         return false;
     if (op->value.data == NULL)
         return fields_refuse(f, "value", &problem_bad_body, "it is missing; \"\" is an empty one");
-    if (op->lease != 0 && ttl_ms != 0)
+    if ((op->lease != 0 || keeps_lease) && ttl_ms != 0)
         return fields_refuse(f, NULL, &problem_bad_body,
                              "lease and ttl exclude each other; ttl makes a lease of its own");
+    if (ttl_ms != 0)
+        add_grant(r, op, ttl_ms);
+    else if (keeps_lease)
+        keep_lease(r, op);
+    return true;
+}
+
+static bool read_add(const struct reader *r, const struct fields *f, struct kv_txn_op *op)
+{
+    static const char *const names[] = {"key", "key_b64", "by", "min", "max", "ttl", NULL};
+    struct kv_addition *addition = &op->addition;
+    uint64_t ttl_ms = 0;
+
+    op->kind = KV_TXN_ADD;
+    *addition = kv_addition_unbounded(0);
+    if (!fields_check(f, names) || !read_key(f, &op->range) ||
+        !fields_take_integer(f, "by", &addition->by) ||
+        !fields_take_integer(f, "min", &addition->min) ||
+        !fields_take_integer(f, "max", &addition->max) || !fields_take_ttl(f, "ttl", &ttl_ms))
+        return false;
+    if (body_get(f->object, "by") == NULL)
+        return fields_refuse(f, "by", &problem_bad_body, "it is missing; write a number such as 1");
+    if (addition->min > addition->max)
+        return fields_refuse(f, "min", &problem_bad_body, "it is above max, so no sum can fit");
     if (ttl_ms != 0)
         add_grant(r, op, ttl_ms);
     return true;
@@ -169,11 +245,14 @@ static bool read_put(const struct reader *r, const struct fields *f, struct kv_t
 
 static bool read_get(const struct fields *f, struct kv_txn_op *op)
 {
-    static const char *const names[] = {"key", "key_b64", "prefix", "prefix_b64", "limit", NULL};
+    static const char *const names[] = {"key",      "key_b64", "prefix", "prefix_b64", "from",
+                                        "from_b64", "to",      "to_b64", "limit",      NULL};
+    bool has_bounds = has_either(f, "from", "from_b64") || has_either(f, "to", "to_b64");
 
     op->kind = KV_TXN_GET;
     op->limit = TXN_PAGE_ITEMS;
-    if (!fields_check(f, names) || !read_range(f, &op->range) ||
+    if (!fields_check(f, names) ||
+        !(has_bounds ? read_bounds(f, &op->range) : read_range(f, &op->range)) ||
         !fields_take_number(f, "limit", &op->limit))
         return false;
     return (op->limit >= 1 && op->limit <= TXN_PAGE_ITEMS) ||
@@ -199,24 +278,37 @@ static bool read_delete(const struct fields *f, struct kv_txn_op *op)
            fields_refuse(f, "all", &problem_bad_body, "it goes only with an empty prefix");
 }
 
+/* NULL unless the object has exactly one operation. */
+static const char *name_of_op(const json_t *object)
+{
+    const char *found = NULL;
+
+    for (size_t i = 0; op_names[i] != NULL; i++) {
+        if (body_get(object, op_names[i]) == NULL)
+            continue;
+        if (found != NULL)
+            return NULL;
+        found = op_names[i];
+    }
+    return found;
+}
+
 static bool read_op(const struct reader *r, const struct fields *f, struct kv_txn_op *op)
 {
-    static const char *const names[] = {"put", "get", "delete", NULL};
     struct fields inner = *f;
-    unsigned count = 0;
 
-    if (!fields_check(f, names))
+    if (!fields_check(f, op_names))
         return false;
-    for (size_t i = 0; names[i] != NULL; i++) {
-        if (body_get(f->object, names[i]) != NULL && count++ == 0)
-            inner.member = names[i];
-    }
-    if (count != 1)
-        return fields_refuse(f, NULL, &problem_bad_body, "give exactly one of put, get and delete");
+    inner.member = name_of_op(f->object);
+    if (inner.member == NULL)
+        return fields_refuse(f, NULL, &problem_bad_body,
+                             "give exactly one of put, get, delete and add");
     inner.object = json_object_get(f->object, inner.member);
-    if (inner.member == names[0])
+    if (strcmp(inner.member, "put") == 0)
         return read_put(r, &inner, op);
-    return inner.member == names[1] ? read_get(&inner, op) : read_delete(&inner, op);
+    if (strcmp(inner.member, "add") == 0)
+        return read_add(r, &inner, op);
+    return strcmp(inner.member, "get") == 0 ? read_get(&inner, op) : read_delete(&inner, op);
 }
 
 /* --- the three lists --- */
@@ -318,21 +410,63 @@ void txn_body_fini(struct txn_body *body)
     json_decref(body->json);
     free(body->conditions);
     free(body->ops);
-    free(body->puts_with_ttl);
+    free(body->pairs);
 }
 
 /* --- the way back, for the service's refusals --- */
+
+static const char *field_of_range(const struct kv_range *range)
+{
+    if (range->kind == KV_RANGE_BETWEEN)
+        return range->key.len == 0 || range->end.len > KV_KEY_BYTES_MAX ? "to" : "from";
+    return range->kind == KV_RANGE_PREFIX ? "prefix" : "key";
+}
 
 static const char *place_of_op(const struct txn_body *body, size_t i, const char *field,
                                char text[FIELDS_PLACE_SIZE])
 {
     struct fields member = op_at(body, NULL, i);
-    enum kv_txn_op_kind kind = body->ops[i].kind;
 
-    member.member = kind == KV_TXN_GET ? "get" : kind == KV_TXN_DELETE ? "delete" : "put";
-    if (field == NULL)
-        field = body->ops[i].range.kind == KV_RANGE_PREFIX ? "prefix" : "key";
-    return fields_place(&member, field, text);
+    member.member = name_of_op(member.object);
+    return fields_place(&member, field != NULL ? field : field_of_range(&body->ops[i].range), text);
+}
+
+/* The index counts the conditions, and then the operations. */
+static const char *place_of_member(const struct txn_body *body, size_t index,
+                                   char text[FIELDS_PLACE_SIZE])
+{
+    struct fields condition;
+
+    if (index >= body->condition_count + body->op_count)
+        return NULL;
+    if (index >= body->condition_count)
+        return place_of_op(body, index - body->condition_count, NULL, text);
+    condition = member_at(body, NULL, "if", index);
+    return fields_place(&condition, "key", text);
+}
+
+/* The state machine does not say which `require` has failed, so there must be only one. */
+static const char *place_of_keep(const struct txn_body *body, char text[FIELDS_PLACE_SIZE])
+{
+    const char *place = NULL;
+
+    for (size_t i = 0; body->pairs != NULL && i < body->op_count; i++) {
+        if (body->pairs[i].ops[0].kind != KV_TXN_REQUIRE)
+            continue;
+        if (place != NULL)
+            return NULL;
+        place = place_of_op(body, i, NULL, text);
+    }
+    return place;
+}
+
+static bool is_at_fault(const struct txn_body *body, size_t i, const struct service_txn *txn)
+{
+    const struct op_pair *pair = body->pairs != NULL ? &body->pairs[i] : NULL;
+
+    return txn->bad_op == &body->ops[i] ||
+           (pair != NULL && (txn->bad_op == &pair->ops[0] || txn->bad_op == &pair->ops[1] ||
+                             txn->bad_condition == &pair->exists));
 }
 
 /* The state machine does not say which lease it has refused. */
@@ -362,18 +496,15 @@ const char *txn_body_place(const struct txn_body *body, const struct service_txn
     if (status == SERVICE_ENO_LEASE || status == SERVICE_ENOT_OWNER ||
         status == SERVICE_ELEASE_FULL)
         return place_of_lease(body, text);
-    if (txn->bad_condition != NULL) {
-        const struct fields member =
-            member_at(body, NULL, "if", (size_t)(txn->bad_condition - body->conditions));
-
-        return fields_place(&member, "key", text);
-    }
-    for (size_t i = 0; txn->bad_op != NULL && i < body->op_count; i++) {
-        const struct kv_txn_op *op = &body->ops[i];
-        const struct kv_txn_op *both = op->kind == KV_TXN_INNER ? op->inner->then_ops : NULL;
-
-        if (txn->bad_op == op || (both != NULL && (txn->bad_op == both || txn->bad_op == both + 1)))
+    if (kv_result_has_member(&txn->result))
+        return place_of_member(body, kv_result_member(&txn->result), text);
+    if (kv_result_outcome(&txn->result) == KV_OUTCOME_REQUIRE)
+        return place_of_keep(body, text);
+    for (size_t i = 0; i < body->op_count; i++) {
+        if (is_at_fault(body, i, txn))
             return place_of_op(body, i, status == SERVICE_EVALUE_TOO_LONG ? "value" : NULL, text);
     }
-    return NULL;
+    if (txn->bad_condition == NULL)
+        return NULL;
+    return place_of_member(body, (size_t)(txn->bad_condition - body->conditions), text);
 }

@@ -13,7 +13,7 @@ struct txn_body {
     struct kv_condition *conditions;
     struct kv_txn_op *ops; /* those of `then`, followed by those of `else` */
     size_t condition_count, then_count, op_count;
-    struct put_with_ttl *puts_with_ttl; /* NULL, or one for each of `ops` */
+    struct op_pair *pairs; /* NULL, or one for each of `ops` */
 };
 
 /* Sets txn->txn.block; the idempotency key must be set already.  False: it has answered and freed

@@ -99,16 +99,27 @@ bool fields_take_text(const struct fields *fields, const char *name, struct dkv_
     return take_string(fields, name, "a string, in double quotes", text_out);
 }
 
-bool fields_take_number(const struct fields *fields, const char *name, uint64_t *number_out)
+bool fields_take_integer(const struct fields *fields, const char *name, int64_t *number_out)
 {
     const json_t *value = body_get(fields->object, name);
 
     if (value != NULL && !json_is_integer(value))
         return fields_refuse_type(fields, name, "a whole number, without quotes");
-    if (json_integer_value(value) < 0)
-        return fields_refuse(fields, name, &problem_bad_body, "it is negative");
     if (value != NULL)
-        *number_out = (uint64_t)json_integer_value(value);
+        *number_out = json_integer_value(value);
+    return true;
+}
+
+bool fields_take_number(const struct fields *fields, const char *name, uint64_t *number_out)
+{
+    int64_t number = 0;
+
+    if (!fields_take_integer(fields, name, &number))
+        return false;
+    if (number < 0)
+        return fields_refuse(fields, name, &problem_bad_body, "it is negative");
+    if (body_get(fields->object, name) != NULL)
+        *number_out = (uint64_t)number;
     return true;
 }
 

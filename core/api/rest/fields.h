@@ -40,6 +40,7 @@ bool fields_check(const struct fields *fields, const char *const *names);
 /* These leave the result as it is if the field is absent. */
 bool fields_take_text(const struct fields *fields, const char *name, struct dkv_slice *text_out);
 bool fields_take_number(const struct fields *fields, const char *name, uint64_t *number_out);
+bool fields_take_integer(const struct fields *fields, const char *name, int64_t *number_out);
 bool fields_take_bool(const struct fields *fields, const char *name, bool *value_out);
 bool fields_take_ttl(const struct fields *fields, const char *name, uint64_t *ms_out);
 bool fields_take_lease(const struct fields *fields, const char *name, uint64_t *lease_out);

@@ -88,6 +88,13 @@ static struct dkv_slice after(struct dkv_slice text, size_t len)
     return (struct dkv_slice){(const char *)text.data + len, text.len - len};
 }
 
+static bool is_add(const struct http_request *request)
+{
+    struct dkv_slice amount;
+
+    return request->method == HTTP_POST && http_query_find(request->query, "add", &amount);
+}
+
 static void add_keys(struct http_request *request, const struct route *route)
 {
     struct dkv_slice rest = after(request->path, strlen(route->path));
@@ -97,6 +104,8 @@ static void add_keys(struct http_request *request, const struct route *route)
     if ((route->writes >> request->method & 1) != 0)
         use = ACCESS_USE_WRITE;
     if (route->keys == KEYS_IN_PATH) {
+        if (is_add(request))
+            add_encoded(request, ACCESS_USE_READ, (struct kv_range){.key = rest}, http_decode);
         add_encoded(request, use, (struct kv_range){.key = rest}, http_decode);
     } else if (route->keys == KEYS_IN_LAST_PART && request->method != HTTP_POST && slash != NULL) {
         rest = after(rest, (size_t)(slash + 1 - (const char *)rest.data));

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "conf/units.h"
 #include "kv/lease.h"
+#include "kv/number.h"
 
 enum { TEXT_SIZE = 64, TTL_MS_MIN = 100, IDEMPOTENCY_KEY_BYTES_MAX = 255 };
 
@@ -75,6 +76,16 @@ static const char *parse_number(struct dkv_slice text, uint64_t *number_out)
     return wrong == NULL && number < 0 ? "is negative" : wrong;
 }
 
+static const char *parse_integer(struct dkv_slice text, uint64_t *bits_out)
+{
+    int64_t number;
+
+    if (!kv_number_parse(text, &number))
+        return "is not a whole number of 64 bits, such as 5 or -1, without + or leading zeros";
+    *bits_out = (uint64_t)number;
+    return NULL;
+}
+
 static bool take(struct call *call, const char *name, const struct problem *problem,
                  const char *(*parse)(struct dkv_slice text, uint64_t *value_out),
                  uint64_t *value_out)
@@ -116,6 +127,17 @@ bool params_take_number(struct call *call, const char *name, uint64_t *number_ou
     return take(call, name, &problem_bad_query, parse_number, number_out);
 }
 
+bool params_take_integer(struct call *call, const char *name, int64_t *number)
+{
+    uint64_t bits;
+
+    if (!take(call, name, &problem_bad_query, parse_integer, &bits))
+        return false;
+    if (call_query(call, name).data != NULL)
+        *number = (int64_t)bits;
+    return true;
+}
+
 bool params_take_switch(struct call *call, const char *name, bool *is_on_out)
 {
     struct dkv_slice value = call_query(call, name);
@@ -132,10 +154,14 @@ bool params_take_lease_id(struct call *call, const char *name, uint64_t *lease_o
     return take(call, name, &problem_bad_lease, params_parse_lease, lease_out);
 }
 
+bool params_take_ttl(struct call *call, uint64_t *ttl_ms_out)
+{
+    return take(call, "ttl", &problem_bad_ttl, params_parse_ttl, ttl_ms_out);
+}
+
 bool params_take_lease(struct call *call, uint64_t *lease_out, uint64_t *ttl_ms_out)
 {
-    if (!params_take_lease_id(call, "lease", lease_out) ||
-        !take(call, "ttl", &problem_bad_ttl, params_parse_ttl, ttl_ms_out))
+    if (!params_take_lease_id(call, "lease", lease_out) || !params_take_ttl(call, ttl_ms_out))
         return false;
     if (*lease_out == 0 || *ttl_ms_out == 0)
         return true;

@@ -29,8 +29,12 @@ bool params_take_number(struct call *call, const char *name, uint64_t *number_ou
                         bool *is_there_out);
 bool params_take_switch(struct call *call, const char *name, bool *is_on_out);
 bool params_take_lease_id(struct call *call, const char *name, uint64_t *lease_out);
+bool params_take_ttl(struct call *call, uint64_t *ttl_ms_out);
 /* ?lease= or ?ttl=, but not both. */
 bool params_take_lease(struct call *call, uint64_t *lease_out, uint64_t *ttl_ms_out);
+
+/* A signed number of 64 bits.  It stays as it is if the parameter is absent. */
+bool params_take_integer(struct call *call, const char *name, int64_t *number);
 
 /* ?limit= of a page, which is `max` if absent. */
 bool params_take_limit(struct call *call, uint64_t max, uint64_t *limit_out);

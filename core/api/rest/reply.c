@@ -87,6 +87,10 @@ static const struct problem problem_not_owner = {
     403, "lease_not_owned", "The lease belongs to another token", OUTCOME_NONE};
 const struct problem problem_no_lease = {404, "lease_not_found", "No such lease", OUTCOME_NONE};
 const struct problem problem_locked = {409, "locked", "Another lease has the lock", OUTCOME_NONE};
+static const struct problem problem_out_of_bounds = {409, "out_of_bounds",
+                                                     "The sum is out of bounds", OUTCOME_NONE};
+static const struct problem problem_not_a_number = {409, "not_a_number",
+                                                    "The value is not a number", OUTCOME_NONE};
 static const struct problem problem_compacted = {410, "compacted", "The revision is too old",
                                                  OUTCOME_NONE};
 const struct problem problem_too_large = {413, "body_too_large", "The body is too large",
@@ -456,6 +460,10 @@ static const struct reply_row rows[] = {
                "or use DELETE /kv/?prefix= without Idempotency-Key, which goes in steps"},
     {SERVICE_ELEASE_FULL, &problem_too_many_changes,
      .detail = "a lease takes at most 10000 keys and 32 MiB; take another lease"},
+    {SERVICE_EOUT_OF_BOUNDS, &problem_out_of_bounds,
+     .detail = "the sum would be below min, above max or beyond 64 bits; nothing was changed"},
+    {SERVICE_ENOT_A_NUMBER, &problem_not_a_number,
+     .detail = "the key's value is not a whole number of 64 bits, such as 42 or -7"},
     {SERVICE_EANSWER_TOO_LARGE, &problem_answer_too_large,
      .detail = "one transaction reads at most 16 MiB; split it, or give its gets a lower limit"},
     {SERVICE_EKEY_REUSED, &problem_key_reused,

@@ -49,6 +49,13 @@ bool route_key_is_unmodified(const struct call *call, uint64_t revision);
 /* Whether the body may become a value.  If not, it has answered. */
 bool route_key_takes_body(struct call *call);
 
+struct service_key_write;
+
+/* Adds the conditions of the call's headers to the write, runs it, and answers. */
+void route_key_write(struct call *call, struct service_key_write *write);
+/* POST /kv/{key}?add=, once the key is taken. */
+void route_add(struct call *call);
+
 void route_key(struct call *call, struct dkv_slice rest);  /* /kv/{key} */
 void route_list(struct call *call, struct dkv_slice rest); /* /kv/ */
 void route_count(struct call *call);                       /* /kv/?count=1 */

@@ -23,7 +23,8 @@ static struct kv_result write_plain(struct kv_machine *m, struct overlay_item *i
     bool existed = item->exists;
 
     if (!condition_holds(item, command))
-        return (struct kv_result){KV_OUTCOME_CONDITION, existed ? item->record.revision : 0};
+        return (struct kv_result){.outcome = KV_OUTCOME_CONDITION,
+                                  .revision = existed ? item->record.revision : 0};
     if (command->op == KV_OP_PUT) {
         const struct kv_record record = {
             .changes = existed ? item->record.changes + 1 : 1,
@@ -34,12 +35,13 @@ static struct kv_result write_plain(struct kv_machine *m, struct overlay_item *i
         };
 
         machine__write(m, item, &record);
-        return (struct kv_result){existed ? KV_OUTCOME_REPLACED : KV_OUTCOME_CREATED, m->revision};
+        return (struct kv_result){.outcome = existed ? KV_OUTCOME_REPLACED : KV_OUTCOME_CREATED,
+                                  .revision = m->revision};
     }
     if (!existed)
-        return (struct kv_result){KV_OUTCOME_NOT_FOUND, 0};
+        return (struct kv_result){.outcome = KV_OUTCOME_NOT_FOUND, .revision = 0};
     machine__write(m, item, NULL);
-    return (struct kv_result){KV_OUTCOME_DELETED, m->revision};
+    return (struct kv_result){.outcome = KV_OUTCOME_DELETED, .revision = m->revision};
 }
 
 static int carry_out_plain(struct kv_machine *m, const struct kv_command *command,
@@ -49,7 +51,7 @@ static int carry_out_plain(struct kv_machine *m, const struct kv_command *comman
     int status;
 
     if (command->is_old) {
-        *result_out = (struct kv_result){KV_OUTCOME_NOT_FOUND, 0};
+        *result_out = (struct kv_result){.outcome = KV_OUTCOME_NOT_FOUND, .revision = 0};
         return DKV_OK;
     }
     status = machine__read(m, command->key, &item);
@@ -211,7 +213,7 @@ static void advance(struct kv_machine *m, uint64_t least)
 static int carry_out_v3(struct kv_machine *m, const struct kv_command *command,
                         struct kv_result *result_out)
 {
-    *result_out = (struct kv_result){KV_OUTCOME_SUCCEEDED, m->revision};
+    *result_out = (struct kv_result){.outcome = KV_OUTCOME_SUCCEEDED, .revision = m->revision};
     switch (command->op) {
     case KV_OP_TXN:
         return machine__carry_out_txn(m, command->payload, result_out);

@@ -115,11 +115,11 @@ static int plan(struct kv_machine *m, struct kv_result *result)
 
     if (!count_revoked_keys(m, &revoked_keys)) {
         budget_spend(&m->budget, (size_t)revoked_keys * BUDGET_VISIT);
-        *result = (struct kv_result){KV_OUTCOME_TOO_MANY, m->revision};
+        *result = (struct kv_result){.outcome = KV_OUTCOME_TOO_MANY, .revision = m->revision};
         return DKV_OK;
     }
     if (!leases_take_writes(m)) {
-        *result = (struct kv_result){KV_OUTCOME_LEASE_FULL, m->revision};
+        *result = (struct kv_result){.outcome = KV_OUTCOME_LEASE_FULL, .revision = m->revision};
         return DKV_OK;
     }
     for (size_t i = 0; i < m->effects.lease_op_count && status == DKV_OK; i++) {
@@ -212,8 +212,10 @@ static int replay(const struct kv_machine *m, const struct overlay_item *item,
         return KV_EDAMAGED;
     *result_out = receipt.result;
     result_out->outcome |= KV_RESULT_REPLAYED;
+    if (kv_result_has_number(result_out))
+        result_out->revision = item->record.revision;
     if (memcmp(receipt.request, m->txn->receipt_request, sizeof(receipt.request)) != 0)
-        *result_out = (struct kv_result){KV_OUTCOME_KEY_REUSED, m->revision};
+        *result_out = (struct kv_result){.outcome = KV_OUTCOME_KEY_REUSED, .revision = m->revision};
     return DKV_OK;
 }
 
@@ -225,6 +227,12 @@ static void write_receipt(struct kv_machine *m, struct overlay_item *item, struc
     memcpy(receipt.name, m->txn->receipt_name, sizeof(receipt.name));
     memcpy(receipt.request, m->txn->receipt_request, sizeof(receipt.request));
     machine__write_receipt(m, item, &receipt);
+}
+
+/* A refusal by a value is final too, or a late copy of the request could succeed after all. */
+static bool is_final(const struct kv_result *result)
+{
+    return kv_result_outcome(result) <= KV_OUTCOME_REQUIRE || kv_result_has_member(result);
 }
 
 static int run(struct kv_machine *m, struct overlay_item *receipt, struct kv_result *result_out)
@@ -250,7 +258,7 @@ static int run(struct kv_machine *m, struct overlay_item *receipt, struct kv_res
         (kv_result_outcome(result) == KV_OUTCOME_SUCCEEDED &&
          m->effects.write_count >= GAP_KEYS_MIN))
         note_step(m);
-    if (receipt != NULL && kv_result_outcome(result_out) <= KV_OUTCOME_REQUIRE)
+    if (receipt != NULL && is_final(result_out))
         write_receipt(m, receipt, *result_out);
     return DKV_OK;
 }

@@ -15,7 +15,8 @@ struct service_key_txn {
 
 static bool needs_txn(const struct service_key_write *write)
 {
-    return write->idempotency_key.len > 0 || write->lease != 0 || write->ttl_ms != 0;
+    return write->idempotency_key.len > 0 || write->lease != 0 || write->ttl_ms != 0 ||
+           write->keeps_lease || write->addition != NULL;
 }
 
 void service_write_key(struct service_op *op, const struct service_key_write *write,
@@ -33,6 +34,10 @@ void service_write_key(struct service_op *op, const struct service_key_write *wr
     t->txn.idempotency_key = write->idempotency_key;
     t->lease = write->ttl_ms != 0 ? service_txn_new_lease(op, &t->txn) : write->lease;
     kv_txn_from_command(&write->command, t->lease, write->ttl_ms, &t->plain);
+    if (write->addition != NULL)
+        kv_plain_txn_make_add(&t->plain, *write->addition);
+    if (write->keeps_lease)
+        kv_plain_txn_keep_lease(&t->plain);
     t->txn.txn.flags = t->plain.txn.flags;
     t->txn.txn.block = t->plain.txn.block;
     service_txn(op, &t->txn, done);
@@ -56,5 +61,7 @@ uint64_t service_key_txn_lease(const struct service_key_txn *txn)
 {
     unsigned outcome = txn != NULL ? kv_result_outcome(&txn->txn.result) : KV_OUTCOME_NONE;
 
-    return outcome == KV_OUTCOME_CREATED || outcome == KV_OUTCOME_REPLACED ? txn->lease : 0;
+    if (outcome == KV_OUTCOME_REPLACED && !kv_result_has_number(&txn->txn.result))
+        return txn->lease;
+    return outcome == KV_OUTCOME_CREATED ? txn->lease : 0;
 }

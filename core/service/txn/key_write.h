@@ -12,6 +12,9 @@ struct service_key_write {
     struct kv_command command; /* a put or a delete, with its condition */
     /* A put has at most one of these.  With a ttl_ms the key gets a lease of its own. */
     uint64_t lease, ttl_ms;
+    bool keeps_lease; /* An absent key then gives KV_OUTCOME_REQUIRE. */
+    /* Unless it is NULL, a put without a value is this add.  Only a new key then gets the lease. */
+    const struct kv_addition *addition;
     struct dkv_slice idempotency_key; /* as in service_txn */
 };
 
@@ -19,8 +22,8 @@ struct service_key_write {
 struct service_key_txn;
 
 /* Ends as service_write or service_txn does; with DKV_OK, service_write_result has the result.  The
- * right to write the key has been checked.  The slices of `write` are borrowed until release().
- * `*txn` starts as NULL, and the front end frees it in release(). */
+ * right to write the key has been checked, except for an add.  The slices of `write` are borrowed
+ * until release().  `*txn` starts as NULL, and the front end frees it in release(). */
 void service_write_key(struct service_op *op, const struct service_key_write *write,
                        struct service_key_txn **txn, service_done_fn *done);
 void service_key_txn_free(struct service_key_txn **txn);

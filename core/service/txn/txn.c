@@ -36,6 +36,10 @@ static int status_of(const struct kv_result *result)
         return SERVICE_ELEASE_FULL;
     case KV_OUTCOME_KEY_REUSED:
         return SERVICE_EKEY_REUSED;
+    case KV_OUTCOME_OUT_OF_BOUNDS:
+        return SERVICE_EOUT_OF_BOUNDS;
+    case KV_OUTCOME_NOT_A_NUMBER:
+        return SERVICE_ENOT_A_NUMBER;
     default:
         /* A newer leader may know further outcomes. */
         return kv_result_outcome(result) == KV_OUTCOME_NONE ||

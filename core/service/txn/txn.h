@@ -24,7 +24,7 @@ struct service_txn {
     bool is_unlock;    /* It passes the client's max_writes, if its key has the client's lease. */
     bool awaits_apply; /* A write ends only when this node has applied it, or has failed to. */
     /* Hears of one run, over several turns, when `result` has its branch and revision; NULL if
-     * `result` is enough.  The count of a put is valid only with KV_OP_PREVIOUS. */
+     * `result` is enough.  The count of a put or an add is valid only with KV_OP_PREVIOUS. */
     const struct kv_txn_visitor *visitor;
     /* A get ends once it has given so many bytes, unless service_txn_writes_after; 0: no limit. */
     size_t page_bytes;
@@ -38,7 +38,7 @@ struct service_txn {
     int (*on_progress)(struct service_op *op, size_t held_bytes);
 
     /* Results with DKV_OK.  The outcome is at most KV_OUTCOME_REQUIRE.  Without writes, the
-     * revision is the one that was read. */
+     * revision is the one that was read.  It is also set if its outcome is the error. */
     struct kv_result result;
     /* If not, the write is done, but the client must not see what the visitor has heard. */
     bool has_results;
@@ -72,7 +72,7 @@ void service_txn(struct service_op *op, struct service_txn *txn, service_done_fn
 /* In release(), also for the one in a struct service_delete. */
 void service_txn_fini(struct service_txn *txn);
 
-/* Whether a later operation of its branch puts or deletes keys in the range of this get.  Such a get
+/* Whether a later operation of its branch writes keys in the range of this get.  Such a get
  * has no second page, because the values are gone by then. */
 bool service_txn_writes_after(const struct service_txn *txn, const struct kv_txn_op *get);
 /* Whether results of this size must reach the client even if memory is scarce, because the write has

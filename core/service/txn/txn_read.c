@@ -49,8 +49,8 @@ static void visit_begin(void *ctx, const struct kv_txn_op *op, bool succeeded)
     if (t->is_dry_run)
         return;
     if (!t->op->is_write)
-        t->result =
-            (struct kv_result){is_else ? KV_OUTCOME_ELSE : KV_OUTCOME_SUCCEEDED, r->run.revision};
+        t->result = (struct kv_result){.outcome = is_else ? KV_OUTCOME_ELSE : KV_OUTCOME_SUCCEEDED,
+                                       .revision = r->run.revision};
     else if (is_else != (kv_result_outcome(&t->result) == KV_OUTCOME_ELSE))
         r->status = DKV_EIO;
     if (r->status == DKV_OK && t->visitor->begin != NULL)
