@@ -20,7 +20,7 @@ libdkvcore_a_SOURCES += \
     core/api/native/history.c \
     core/api/native/keys.c \
     core/api/native/leases.c \
-    core/api/native/list.c \
+    core/api/native/list.h core/api/native/list.c \
     core/api/native/lock.c \
     core/api/native/locks.c \
     core/api/native/backups.c \

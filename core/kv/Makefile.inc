@@ -39,6 +39,7 @@ libdkvcore_a_SOURCES += \
     core/kv/machine/arena.h core/kv/machine/arena.c \
     core/kv/machine/lease_table.h core/kv/machine/lease_table.c \
     core/kv/machine/machine.h core/kv/machine/machine.c \
+    core/kv/machine/machine_downtime.c \
     core/kv/machine/machine_entry.c \
     core/kv/machine/machine_private.h \
     core/kv/machine/machine_read.c \

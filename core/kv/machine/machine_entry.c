@@ -171,10 +171,13 @@ static int expire(struct kv_machine *m, const struct kv_command *command, uint32
 
 /* --- the others of version 3 --- */
 
-static void renew(struct kv_machine *m, const struct kv_command *command)
+static int renew(struct kv_machine *m, const struct kv_command *command)
 {
     struct kv_renewal renewal;
+    int status = machine__find_uses(m, command);
 
+    if (status != DKV_OK)
+        return status;
     for (size_t i = 0; kv_renew_at(command, i, &renewal); i++) {
         struct kv_lease_entry *entry = kv_lease_table_find(&m->leases, renewal.lease);
 
@@ -182,6 +185,7 @@ static void renew(struct kv_machine *m, const struct kv_command *command)
             machine__renew(m, entry,
                            machine__deadline_in(m, entry->lease.ttl_ms + renewal.extra_ms));
     }
+    return DKV_OK;
 }
 
 static enum kv_txn_outcome compact(struct kv_machine *m, enum kv_op op, uint64_t revision)
@@ -221,8 +225,9 @@ static int carry_out_v3(struct kv_machine *m, const struct kv_command *command,
         m->next_state.clock_ms = machine__deadline_in(m, kv_tick_elapsed_ms(command));
         return DKV_OK;
     case KV_OP_RENEW:
-        renew(m, command);
-        return DKV_OK;
+        return renew(m, command);
+    case KV_OP_SHORTEN:
+        return machine__shorten(m, command, &result_out->outcome);
     case KV_OP_EXPIRE:
         return expire(m, command, &result_out->outcome);
     case KV_OP_PURGE:
@@ -250,7 +255,7 @@ static struct kv_writer writer_of(struct kv_machine *m, const struct kv_command 
 {
     if (version < KV_COMMAND_VERSION_5 && !m->next_state.needs_version_5)
         return (struct kv_writer){.kind = KV_WRITER_UNKNOWN};
-    if (command->op == KV_OP_EXPIRE)
+    if (kv_op_ends_timers(command->op))
         return (struct kv_writer){.kind = KV_WRITER_EXPIRY};
     if (command->trailer.writer.len == 0)
         return (struct kv_writer){.kind = KV_WRITER_ANONYMOUS};

@@ -147,6 +147,12 @@ static bool outlives_entry(const struct kv_effects *effects, const struct kv_txn
     return !(grant->flags & KV_GRANT_UNTIL_EMPTY);
 }
 
+static enum kv_lease_use use_of(const struct kv_txn *txn, const struct kv_txn_op *grant)
+{
+    return (grant->flags & KV_GRANT_UNTIL_EMPTY) && !kv_txn_takes_lock(txn) ? KV_LEASE_OF_KEY
+                                                                            : KV_LEASE_HELD;
+}
+
 static void grant_leases(struct kv_machine *m)
 {
     const struct kv_effects *effects = &m->effects;
@@ -160,6 +166,7 @@ static void grant_leases(struct kv_machine *m)
                                               .ttl_ms = op->ttl_ms,
                                               .deadline_ms = machine__deadline_in(m, op->ttl_ms),
                                               .ends_when_empty = op->flags & KV_GRANT_UNTIL_EMPTY,
+                                              .use = use_of(m->txn, op),
                                               .owner = m->txn->caller});
     }
 }
