@@ -51,7 +51,7 @@ struct history_cursor {
     struct history_buffer buffer;
     struct history_table page; /* empty if none is loaded */
     size_t page_number, row;
-    struct buf key;
+    struct buf key, bound; /* copies, because a key may lie in a page that is replaced */
 };
 
 /* --- files and blocks --- */
@@ -237,6 +237,7 @@ void history_cursor_free(struct history_cursor **cursor)
         return;
     history_buffer_fini(&(*cursor)->buffer);
     buf_fini(&(*cursor)->key);
+    buf_fini(&(*cursor)->bound);
     free(*cursor);
     *cursor = NULL;
 }
@@ -310,9 +311,13 @@ int history_cursor_seek(struct history_cursor *cursor, struct dkv_slice key, uin
 int history_cursor_seek_back(struct history_cursor *cursor, struct dkv_slice key, uint64_t through,
                              struct history_entry *entry_out)
 {
-    int status = history_cursor_seek(cursor, key, through, entry_out);
-    size_t number = cursor->page_number;
+    size_t number;
+    int status;
 
+    buf_set(&cursor->bound, key);
+    key.data = cursor->bound.data;
+    status = history_cursor_seek(cursor, key, through, entry_out);
+    number = cursor->page_number;
     if (status != DKV_OK && status != DKV_ENOENT)
         return status;
     if (status == DKV_ENOENT)
@@ -321,7 +326,10 @@ int history_cursor_seek_back(struct history_cursor *cursor, struct dkv_slice key
         status = number > 0 ? load_page(cursor, number - 1) : DKV_ENOENT;
         if (status != DKV_OK)
             return status;
-        cursor->row = cursor->page.count;
+        /* A page that contradicts the directory could make a walk go round in circles. */
+        cursor->row = history_table_search(&cursor->page, key, through);
+        if (cursor->row != cursor->page.count)
+            return fail(cursor->file, DKV_ECORRUPT);
     }
     cursor->row--;
     return current_entry(cursor, entry_out);

@@ -98,6 +98,9 @@ static uint64_t read_by_key(struct history_reader *reader, struct history_file *
     }
     for (entry.key.len = 0; history_cursor_seek(cursor, entry.key, UINT64_MAX, &entry) == DKV_OK;)
         dkv_assert(entry.revision > file->after && entry.revision <= file->through);
+    entry.key = (struct dkv_slice){"\xff\xff", 2};
+    while (history_cursor_seek_back(cursor, entry.key, 0, &entry) == DKV_OK)
+        dkv_assert(entry.revision > file->after && entry.revision <= file->through);
     history_cursor_free(&cursor);
     return count;
 }
