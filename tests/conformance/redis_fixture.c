@@ -372,15 +372,26 @@ int get_until(struct fixture *f, const char *key, uint64_t deadline_ms)
     return get_value(f, key, NULL, deadline_ms);
 }
 
-int list(struct fixture *f, unsigned count)
+static int list_with(struct fixture *f, int (*scan)(struct dkv_reader *, struct dkv_scan *),
+                     unsigned count)
 {
     struct call call = {.status = DKV_PENDING};
 
     call.as.scan = (struct dkv_scan){.read = {.op = {.done = on_done}, .emit = on_emit}};
-    call.status = f->store->ops->scan(f->reader, &call.as.scan);
+    call.status = scan(f->reader, &call.as.scan);
     if (finish(f, &call) == DKV_OK)
         assert_int_equal(call.emitted, count);
     return call.status;
+}
+
+int list(struct fixture *f, unsigned count)
+{
+    return list_with(f, f->store->ops->scan, count);
+}
+
+int list_reverse(struct fixture *f, unsigned count)
+{
+    return list_with(f, f->store->ops->scan_reverse, count);
 }
 
 uint64_t applied(struct fixture *f)

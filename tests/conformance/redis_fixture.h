@@ -71,6 +71,7 @@ int get(struct fixture *f, const char *key, const char *value);
 int get_until(struct fixture *f, const char *key, uint64_t deadline_ms);
 /* The status; with DKV_OK there are so many keys. */
 int list(struct fixture *f, unsigned count);
+int list_reverse(struct fixture *f, unsigned count);
 uint64_t applied(struct fixture *f);
 /* Whether explain() has these words; NULL: whether it has nothing to say. */
 bool explains(struct fixture *f, const char *words);

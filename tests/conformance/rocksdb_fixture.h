@@ -194,6 +194,7 @@ struct call {
         struct dkv_index index;
     } as;
     int status;
+    bool is_reverse;
     unsigned next; /* the number of the key that has to be emitted next */
     char key[KEY_BYTES + 1];
 };
@@ -232,7 +233,8 @@ static void on_done(struct dkv_op *op, int status)
 
 static int on_record(struct dkv_read *read, struct dkv_slice key, struct dkv_slice value)
 {
-    unsigned number = ((struct call *)read)->next++;
+    struct call *call = (struct call *)read;
+    unsigned number = call->is_reverse ? --call->next : call->next++;
     char wanted[LARGE];
 
     assert_int_equal(key.len, KEY_BYTES);

@@ -122,6 +122,41 @@ static unsigned scans_check(struct fixture *f, const struct content *content)
     return found;
 }
 
+static int reverse_row_check(struct dkv_read *read, struct dkv_slice key, struct dkv_slice value)
+{
+    struct listing *listing = (struct listing *)read;
+
+    while (listing->end > 0 && listing->content->written[listing->end - 1] == 0)
+        listing->end--;
+    listing->next = listing->end > 0 ? listing->end - 1 : 0;
+    (void)row_check(read, key, value);
+    listing->end--;
+    return 0;
+}
+
+/* The first scan begins at the end of the tree, and the others below a key.  Each reads to its first. */
+static unsigned reverse_scans_check(struct fixture *f, const struct content *content)
+{
+    unsigned found = 0;
+
+    for (unsigned end = KEYS; end > KEYS / 8; end = end * 2 / 3) {
+        struct listing listing = {.scan.read.emit = reverse_row_check,
+                                  .content = content,
+                                  .is_keys_only = end % 2 == 1,
+                                  .end = end};
+        int status;
+
+        if (end < KEYS)
+            listing.scan.after = (struct dkv_slice){keys[end], strlen(keys[end])};
+        status = (listing.is_keys_only ? lmdb_scan_keys_reverse : lmdb_scan_reverse)(f->reader,
+                                                                                     &listing.scan);
+        listing.next = 0;
+        found += outcome(status, status == DKV_OK && next_present(&listing) == listing.end,
+                         "a reverse scan");
+    }
+    return found;
+}
+
 static unsigned snapshot_check(struct fixture *f, const struct content *content)
 {
     struct listing listing = {.snapshot = {.read = {.emit = row_check}, .bytes_max = 16 << 10},
@@ -141,7 +176,8 @@ static unsigned snapshot_check(struct fixture *f, const struct content *content)
 
 static unsigned reads_check(struct fixture *f, const struct content *content)
 {
-    return gets_check(f, content) + scans_check(f, content) + snapshot_check(f, content);
+    return gets_check(f, content) + scans_check(f, content) + reverse_scans_check(f, content) +
+           snapshot_check(f, content);
 }
 
 /* The second commit reuses the pages that the free list names. */

@@ -305,6 +305,21 @@ static void optional_commands_may_be_revoked(void **state)
     WAIT_FOR(f, f->store->ops->full(f->store) == NULL);
 }
 
+/* The ACLs of 0.10 did not name this command. */
+static void only_reverse_scans_need_their_command(void **state)
+{
+    struct fixture *f = *state;
+
+    server_say(f, "ACL SETUSER default -zrevrangebylex");
+    fill(f);
+    assert_non_null(strstr(f->line, "denies ZREVRANGEBYLEX"));
+    assert_int_equal(list_reverse(f, 1), DKV_ENOTSUP);
+    assert_true(explains(f, NULL));
+    expect_working(f);
+    server_say(f, "ACL SETUSER default +zrevrangebylex");
+    assert_int_equal(list_reverse(f, 1), DKV_OK);
+}
+
 /* A server that is shared with a cache is always near maxmemory, and has room all the same. */
 static void a_volatile_policy(void **state)
 {
@@ -340,6 +355,7 @@ static int run(void)
         TEST(needed_commands_are_named),
         TEST(optional_commands_may_be_renamed),
         TEST(optional_commands_may_be_revoked),
+        TEST(only_reverse_scans_need_their_command),
         TEST(a_volatile_policy),
     };
 

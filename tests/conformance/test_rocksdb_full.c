@@ -6,6 +6,11 @@ static void expect_keys(unsigned first, unsigned end)
 {
     assert_int_equal(await(begin_scan_expecting(first, 0)), DKV_OK);
     assert_int_equal(reading.next, end);
+    reading.is_reverse = true;
+    reading.status = ops->scan_reverse(reader, &reading.as.scan);
+    assert_int_equal(await(&reading), DKV_OK);
+    assert_int_equal(reading.next, first);
+    reading.is_reverse = false;
     assert_int_equal(await(begin_get(first - 1, 0)), DKV_ENOENT);
 }
 

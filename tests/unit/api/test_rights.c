@@ -310,6 +310,20 @@ static void test_a_list_that_waited_is_judged_as_a_whole(void **state)
     assert_int_equal(ask_across_a_change(w, "GET /kv/?count=1", LIST_ALL, "\"allow list a\""), 403);
 }
 
+static void test_a_range_that_waited_is_judged_by_its_bounds(void **state)
+{
+    static const char no_list[] = LIST_ALL ",\"deny list c\"",
+                      no_read[] = LIST_ALL ",\"deny read c\"";
+    struct world *w = *state;
+
+    assert_int_equal(ask_across_a_change(w, "GET /kv/?from=b&to=c", LIST_ALL, no_list), 200);
+    assert_int_equal(ask_across_a_change(w, "GET /kv/?from=b&to=d", LIST_ALL, no_list), 403);
+    assert_int_equal(ask_across_a_change(w, "GET /kv/?to=c", LIST_ALL, no_read), 200);
+    assert_int_equal(ask_across_a_change(w, "GET /kv/?from=b", LIST_ALL, no_read), 403);
+    assert_int_equal(ask_across_a_change(w, "GET /kv/?count=1&from=d", LIST_ALL, no_list), 200);
+    assert_int_equal(ask_across_a_change(w, "GET /kv/?count=1&from=b", LIST_ALL, no_list), 403);
+}
+
 static void test_an_admin_that_waited_must_still_be_one(void **state)
 {
     static const char admin[] = "\"allow admin *\"";
@@ -402,6 +416,7 @@ int main(void)
         WITH(test_a_read_that_waited_is_judged_by_the_new_rules),
         WITH(test_a_read_that_waited_is_refused_if_the_token_is_gone),
         WITH(test_a_list_that_waited_is_judged_as_a_whole),
+        WITH(test_a_range_that_waited_is_judged_by_its_bounds),
         WITH(test_an_admin_that_waited_must_still_be_one),
         WITH(test_a_change_of_members_goes_on_under_new_tokens_that_allow_it),
         WITH(test_a_write_goes_on_under_new_tokens_that_allow_it),

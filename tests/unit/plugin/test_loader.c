@@ -70,7 +70,7 @@ static void a_plugin_that_does_not_fit_is_refused_with_both_sides(void **state)
     refused(folder, "bad_newer_minor", 0, DKV_EINVAL,
             "built for plugin ABI 1.8, this daemon has 1.7; rebuild the plugin");
     refused(folder, "bad_newer_major", 0, DKV_EINVAL,
-            "built for plugin ABI 2.6, this daemon has 1.6; rebuild the plugin");
+            "built for plugin ABI 2.7, this daemon has 1.7; rebuild the plugin");
     refused(folder, "bad_libevent", 0, DKV_EINVAL, "rebuild the plugin");
     refused(folder, "bad_libevent", 0, DKV_EINVAL, "built with libevent 0x");
     refused(folder, "bad_transport", 0, DKV_EINVAL, "transport plugin lacks close()");

@@ -12,6 +12,12 @@ static int strict_scan(struct dkv_reader *reader, struct dkv_scan *scan)
     return fake_ops->scan(reader, scan);
 }
 
+static int strict_scan_reverse(struct dkv_reader *reader, struct dkv_scan *scan)
+{
+    assert_true(scan->prefix.len <= STORED_KEY_MAX && scan->after.len <= STORED_KEY_MAX);
+    return fake_ops->scan_reverse(reader, scan);
+}
+
 static int strict_get(struct dkv_reader *reader, struct dkv_get *get)
 {
     assert_true(get->key.len <= STORED_KEY_MAX);
@@ -26,6 +32,7 @@ static void fill_strict_store(void)
     fake_ops = store->ops;
     strict_ops = *fake_ops;
     strict_ops.scan = strict_scan;
+    strict_ops.scan_reverse = strict_scan_reverse;
     strict_ops.get = strict_get;
     store->ops = &strict_ops;
     store->key_max = world.serving->store.key_max = STORED_KEY_MAX;
@@ -43,15 +50,25 @@ static bool count_item(struct service_range *range, struct dkv_slice key,
     return true;
 }
 
-static unsigned count_between(const char *first, const char *end)
+static unsigned count_in_order(const char *first, const char *end, bool is_reverse)
 {
     begin();
-    client.range = (struct service_range){
-        .keys = {KV_RANGE_BETWEEN, slice_of(first), slice_of(end)}, .item = count_item};
+    client.range =
+        (struct service_range){.keys = {KV_RANGE_BETWEEN, slice_of(first), slice_of(end)},
+                               .is_reverse = is_reverse,
+                               .item = count_item};
     service_read_range(&client.caller.op, &client.range, done);
     assert_int_equal(finish(NULL), DKV_OK);
     service_op_close(&client.caller.op);
     return client.items;
+}
+
+static unsigned count_between(const char *first, const char *end)
+{
+    unsigned count = count_in_order(first, end, false);
+
+    assert_int_equal(count_in_order(first, end, true), count);
+    return count;
 }
 
 static void test_a_read_gives_the_storage_no_longer_key_than_it_holds(void **state)
@@ -62,6 +79,9 @@ static void test_a_read_gives_the_storage_no_longer_key_than_it_holds(void **sta
     assert_int_equal(count_between("bbbb", ""), 1);
     assert_int_equal(count_between("bbaz", "bbba"), 1);
     assert_int_equal(count_between("bbbba", "bbbbz"), 0);
+    assert_int_equal(count_between("a", "bbba"), 4);
+    assert_int_equal(count_between("", "a\xff\xff\1"), 2);
+    assert_int_equal(count_between("b", "\xff\xff\xff\xff"), 3);
     begin();
     service_read_key(&client.caller.op, slice_of("bbbb"), 0, done);
     assert_int_equal(finish(NULL), DKV_ENOENT);

@@ -82,12 +82,18 @@ static void assert_record(const struct kv_record *record, uint16_t revision, boo
         assert_memory_equal(record->value.data, &revision, sizeof(revision));
 }
 
+/* Below the first key the index wraps, and so is beyond the keys too. */
+static void pass_key(void)
+{
+    client.next_key = client.range.is_reverse ? client.next_key - 1 : client.next_key + 1;
+}
+
 static bool find_next_key(void)
 {
     while (client.next_key < KEYS &&
            (model[client.range.revision][client.next_key] == 0 ||
             !kv_range_contains(&client.range.keys, key_at(client.next_key))))
-        client.next_key++;
+        pass_key();
     return client.next_key < KEYS;
 }
 
@@ -99,7 +105,7 @@ static bool on_model_item(struct service_range *range, struct dkv_slice key,
     assert_record(record, model[range->revision][client.next_key], !range->keys_only);
     if (client.items++ == client.items_max)
         return false;
-    client.next_key++;
+    pass_key();
     return true;
 }
 
@@ -121,11 +127,13 @@ static void check_range(uint64_t revision)
                                           .keys_only = below(4) == 0,
                                           .expected = below(4),
                                           .item = on_model_item};
+    client.range.is_reverse = client.range.keys.kind != KV_RANGE_KEY && below(2) == 0;
+    client.next_key = client.range.is_reverse ? KEYS - 1 : 0;
     if (below(4) == 0) {
         struct dkv_slice after = key_at(client.next_key = (unsigned)below(KEYS));
 
         buf_add(&client.range.after, after.data, after.len);
-        client.next_key++;
+        pass_key();
     }
     do {
         client.items = 0;
