@@ -1,7 +1,7 @@
 EXTRA_DIST += tests/etcd/election_messages.py tests/integration/harness/etcd_cluster.py
 EXTRA_DIST += tests/integration/samples/data_advance.tar.xz
 if ETCD_MODULE
-dist_check_SCRIPTS += tests/etcd/headers.py
+dist_check_SCRIPTS += tests/etcd/headers.py tests/etcd/queues.py
 dist_check_SCRIPTS += tests/integration/monitoring/access_log.py
 dist_check_SCRIPTS += tests/integration/etcd/etcd_services.py tests/integration/security/identities.py
 dist_check_SCRIPTS += tests/integration/monitoring/etcd_metrics.py tests/integration/storage/compressed_values.py

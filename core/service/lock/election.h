@@ -9,7 +9,7 @@
 #ifndef SERVICE_LOCK_ELECTION_H
 #define SERVICE_LOCK_ELECTION_H
 
-#include "service/read/revisions.h"
+#include "service/lock/creation.h"
 #include "service/txn/txn.h"
 #include "service/watch/watch.h"
 
@@ -28,13 +28,14 @@ struct service_campaign {
     struct service_txn txn;
     struct kv_condition condition;
     struct kv_txn_op ops[3];
-    struct service_range range;
-    struct service_watch watch;
+    struct service_creation_search predecessor;
+    struct service_watch watch;             /* of the key */
+    struct service_watch predecessor_watch; /* It is active only together with `watch`. */
     uint64_t put_revision;
-    uint64_t ahead;       /* older keys at `revision` */
     uint64_t verified_us; /* The key existed at this time or later. */
     unsigned withdrawals;
     int failure;
+    bool has_waited;   /* since verified_us */
     bool may_withdraw; /* No earlier request can have won with this key. */
 };
 
@@ -56,7 +57,7 @@ struct service_observer {
 
     /* The service's own. */
     service_done_fn *done;
-    struct service_range range;
+    struct service_creation_search oldest;
     struct service_watch watch;
     uint64_t create_revision; /* of `key`; 0: there is no leader, or it must be searched */
     bool is_following;

@@ -1,8 +1,9 @@
-/* A candidate writes its key, counts the older keys once, and then counts their deletions with a
- * watch.  So a handover costs one log entry, which is the holder's delete. */
+/* A candidate writes its key, and then watches that key and its predecessor, which is the newest of
+ * the older ones.  So a handover costs one log entry, the holder's delete, and wakes one waiter. */
 #include "service/lock/election.h"
 #include "service/keys.h"
 #include "service/private.h"
+#include "service/read/reads.h"
 
 enum {
     /* A lagging node may see the turn of a key that has long expired, so a longer wait ends with a
@@ -30,6 +31,12 @@ static struct kv_range candidates(const struct service_campaign *c)
 static bool lacks_leader(int status)
 {
     return status == DKV_EUNAVAIL || status == DKV_EUNCERTAIN;
+}
+
+static void stop_watching(struct service_campaign *c)
+{
+    service_watch_cancel(&c->watch);
+    service_watch_cancel(&c->predecessor_watch);
 }
 
 static void finish(struct service_campaign *c, int status)
@@ -76,7 +83,7 @@ static void fail(struct service_campaign *c, int status)
     struct service_op *op = c->watch.op;
 
     dkv_assert(status != DKV_OK);
-    service_watch_cancel(&c->watch);
+    stop_watching(c);
     service_unpin(op);
     c->failure = status;
     if (c->may_withdraw && status != SERVICE_ECANDIDATE_GONE && !op->service->is_draining &&
@@ -99,26 +106,34 @@ static void on_readable(struct service_op *op, int status);
 static void verify(struct service_op *op, int status)
 {
     campaign_of(op)->verified_us = service__now_us(op->service);
+    campaign_of(op)->has_waited = false;
     if (status == DKV_OK)
         service_await_revision(op, 0, SERVICE_LINEARIZABLE, on_readable);
     else
         on_readable(op, status);
 }
 
-static void count_again(struct service_campaign *c)
+static void read_locally(struct service_op *op, int status)
 {
-    service_watch_cancel(&c->watch);
-    (void)service__park(c->watch.op);
-    service_defer(c->watch.op, verify);
+    if (status == DKV_OK)
+        service_await_revision(op, 0, SERVICE_STALE, on_readable);
+    else
+        on_readable(op, status);
 }
 
-/* A count has no watch, which would have noticed a revocation. */
+static void look_again(struct service_campaign *c, service_done_fn *read)
+{
+    stop_watching(c);
+    (void)service__park(c->watch.op);
+    service_defer(c->watch.op, read);
+}
+
+/* A search has no watch, which would have noticed a revocation. */
 static void answer(struct service_campaign *c, int outcome)
 {
     const struct kv_range keys = candidates(c);
     int status = has_client(c) ? service_watch_authorize(&c->watch, &keys) : SERVICE_EGONE;
 
-    service_watch_cancel(&c->watch);
     if (status == DKV_OK)
         status = outcome;
     if (status == DKV_OK)
@@ -128,61 +143,69 @@ static void answer(struct service_campaign *c, int outcome)
 }
 
 /* One transaction may delete a key and create it again. */
-static bool ends_candidate(const struct kv_change *change)
+static bool ends_candidate(const struct service_changes *changes, struct dkv_slice key)
 {
-    return change->has_old && (!change->has_new || change->new_record.create_revision !=
-                                                       change->old_record.create_revision);
+    struct kv_change change;
+    size_t cursor = 0;
+
+    while (service_changes_next(changes, &cursor, &change)) {
+        if (kv_key_compare(change.key, key) == 0)
+            return change.has_old && (!change.has_new || change.new_record.create_revision !=
+                                                             change.old_record.create_revision);
+    }
+    return false;
 }
 
 static enum service_delivery on_changes(struct service_watch *watch,
                                         struct service_changes *changes)
 {
-    struct service_campaign *c = container_of(watch, struct service_campaign, watch);
-    struct kv_change change;
-    size_t cursor = 0;
+    struct service_campaign *c = campaign_of(watch->op);
 
-    while (service_changes_next(changes, &cursor, &change)) {
-        if (!ends_candidate(&change))
-            continue;
-        if (kv_key_compare(change.key, c->key) == 0) {
-            fail(c, SERVICE_ECANDIDATE_GONE);
-            return SERVICE_TAKEN;
-        }
-        c->ahead -= change.old_record.create_revision < c->create_revision;
-    }
-    c->revision = changes->revision;
-    if (c->ahead == 0 &&
-        service__now_us(c->watch.op->service) - c->verified_us <= UNVERIFIED_MAX_US)
-        answer(c, DKV_OK);
-    else if (c->ahead == 0)
-        count_again(c);
+    if (ends_candidate(changes, c->key))
+        fail(c, SERVICE_ECANDIDATE_GONE);
+    else if (ends_candidate(changes, reads_slice(&c->predecessor.answer.key)))
+        look_again(c, read_locally);
     return SERVICE_TAKEN;
 }
 
 static void on_ended(struct service_watch *watch, int status)
 {
-    struct service_campaign *c = container_of(watch, struct service_campaign, watch);
+    struct service_campaign *c = campaign_of(watch->op);
 
     if (status == SERVICE_ECOMPACTED || status == SERVICE_EWAIT_OVER)
-        count_again(c);
+        look_again(c, verify);
     else
         fail(c, status);
 }
 
+/* A watch of a single key would need the right to read it, and a candidate has only list. */
+static int watch_key(struct service_watch *watch, struct dkv_slice key, uint64_t revision,
+                     uint64_t deadline_us)
+{
+    const struct service_watch_scope scope = {.keys = {.kind = KV_RANGE_PREFIX, .key = key},
+                                              .deadline_us = deadline_us};
+
+    return service_watch_start(watch, &scope, revision);
+}
+
+/* With a deadline it only pauses. */
 static void wait_after(struct service_campaign *c, uint64_t revision, uint64_t deadline_us)
 {
-    const struct service_watch_scope scope = {.keys = candidates(c), .deadline_us = deadline_us};
     int status = SERVICE_EGONE;
 
     service_unpin(c->watch.op);
+    c->has_waited = true;
     if (has_client(c))
-        status = service__park(c->watch.op) ? service_watch_start(&c->watch, &scope, revision)
+        status = service__park(c->watch.op) ? watch_key(&c->watch, c->key, revision, deadline_us)
                                             : DKV_ENOMEM;
+    if (status == DKV_OK && deadline_us == 0)
+        status =
+            watch_key(&c->predecessor_watch, reads_slice(&c->predecessor.answer.key), revision, 0);
     if (status != DKV_OK)
         on_ended(&c->watch, status);
 }
 
-/* --- counting the older keys --- */
+/* --- finding the predecessor --- */
 
 /* A watch that begins after all revisions serves as the timer of the next attempt. */
 static void on_read_failed(struct service_campaign *c, int status)
@@ -194,31 +217,20 @@ static void on_read_failed(struct service_campaign *c, int status)
         fail(c, status);
 }
 
-static bool count_key(struct service_range *range, struct dkv_slice key,
-                      const struct kv_record *record)
-{
-    struct service_campaign *c = container_of(range, struct service_campaign, range);
-
-    (void)key;
-    c->ahead += record->create_revision < c->create_revision;
-    return true;
-}
-
-static void on_counted(struct service_op *op, int status)
+static void on_searched(struct service_op *op, int status)
 {
     struct service_campaign *c = campaign_of(op);
 
     if (status != DKV_OK) {
         on_read_failed(c, status);
-        return;
-    }
-    service_range_fini(&c->range);
-    if (c->ahead == 0) {
+    } else if (c->predecessor.answer.key.len > 0) {
+        c->may_withdraw = true;
+        wait_after(c, c->revision, 0);
+    } else if (c->has_waited && service__now_us(op->service) - c->verified_us > UNVERIFIED_MAX_US) {
+        look_again(c, verify);
+    } else {
         answer(c, DKV_OK);
-        return;
     }
-    c->may_withdraw = true;
-    wait_after(c, c->revision, 0);
 }
 
 static void on_key(struct service_op *op, int status)
@@ -235,11 +247,10 @@ static void on_key(struct service_op *op, int status)
         return;
     }
     c->create_revision = op->record->create_revision;
-    c->ahead = 0;
-    service_range_fini(&c->range);
-    c->range = (struct service_range){
-        .keys = candidates(c), .revision = c->revision, .keys_only = true, .item = count_key};
-    service_read_range(op, &c->range, on_counted);
+    c->predecessor.keys = candidates(c);
+    c->predecessor.query = (struct creation_query){
+        .revision = c->revision, .max = c->create_revision - 1, .wants_newest = true};
+    service_search_creation(op, &c->predecessor, on_searched);
 }
 
 static void on_readable(struct service_op *op, int status)
@@ -284,7 +295,7 @@ static void on_put(struct service_op *op, int status)
     c->put_revision = c->txn.result.revision;
     c->may_withdraw = kv_result_outcome(&c->txn.result) == KV_OUTCOME_SUCCEEDED;
     if (c->put_revision <= service_newest_revision(op->service))
-        service_await_revision(op, 0, SERVICE_STALE, on_readable);
+        read_locally(op, DKV_OK);
     else
         on_read_failed(c, DKV_EUNCERTAIN);
 }
@@ -321,6 +332,7 @@ void service_campaign(struct service_op *op, struct service_campaign *campaign,
     dkv_assert(campaign->lease != 0 && (!campaign->keeps_value || campaign->value.len == 0));
     campaign->done = done;
     campaign->watch = (struct service_watch){.op = op, .ops = &ops, .kind = SERVICE_WATCH_KEYS};
+    campaign->predecessor_watch = campaign->watch;
     campaign->verified_us = service__now_us(op->service);
     build_put(campaign);
     status = service_check_key(op->service, campaign->key);
@@ -336,5 +348,5 @@ void service_campaign_fini(struct service_campaign *campaign)
 {
     dkv_assert(campaign->done == NULL);
     service_txn_fini(&campaign->txn);
-    service_range_fini(&campaign->range);
+    service_creation_search_fini(&campaign->predecessor);
 }

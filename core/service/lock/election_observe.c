@@ -115,47 +115,47 @@ static void on_key(struct service_op *op, int status)
         on_failed(op->compound, status);
 }
 
-static void on_searched(struct service_op *op, int status)
+static void read_leader(struct service_observer *o)
 {
-    struct service_observer *o = op->compound;
-
-    if (status != DKV_OK)
-        on_failed(o, status);
-    else if (o->create_revision != 0)
-        service_read_key(op, reads_slice(&o->key), o->revision, on_key);
+    if (o->create_revision != 0)
+        service_read_key(o->watch.op, reads_slice(&o->key), o->revision, on_key);
     else if (o->is_following)
         await_change(o);
     else
         answer(o, SERVICE_ENO_CANDIDATE);
 }
 
-static bool keep_oldest(struct service_range *range, struct dkv_slice key,
-                        const struct kv_record *record)
+static void on_searched(struct service_op *op, int status)
 {
-    struct service_observer *o = container_of(range, struct service_observer, range);
+    struct service_observer *o = op->compound;
 
-    if (o->create_revision == 0 || record->create_revision < o->create_revision) {
-        o->create_revision = record->create_revision;
-        buf_set(&o->key, key);
+    if (status != DKV_OK) {
+        on_failed(o, status);
+        return;
     }
-    return true;
+    o->create_revision = o->oldest.answer.create_revision;
+    buf_set(&o->key, reads_slice(&o->oldest.answer.key));
+    read_leader(o);
 }
 
 static void on_readable(struct service_op *op, int status)
 {
     struct service_observer *o = op->compound;
 
-    if (status == DKV_OK && o->revision == 0)
-        o->revision = op->revision;
-    /* Revision 0 means that nothing was written yet. */
-    if (status != DKV_OK || o->create_revision != 0 || o->revision == 0) {
-        on_searched(op, status);
+    if (status != DKV_OK) {
+        on_failed(o, status);
         return;
     }
-    service_range_fini(&o->range);
-    o->range = (struct service_range){
-        .keys = candidates(o), .revision = o->revision, .keys_only = true, .item = keep_oldest};
-    service_read_range(op, &o->range, on_searched);
+    if (o->revision == 0)
+        o->revision = op->revision;
+    /* Revision 0 means that nothing was written yet. */
+    if (o->create_revision != 0 || o->revision == 0) {
+        read_leader(o);
+        return;
+    }
+    o->oldest.keys = candidates(o);
+    o->oldest.query = (struct creation_query){.revision = o->revision, .max = UINT64_MAX};
+    service_search_creation(op, &o->oldest, on_searched);
 }
 
 void service_observe(struct service_op *op, struct service_observer *observer,
@@ -190,5 +190,5 @@ void service_observer_fini(struct service_observer *observer)
 {
     dkv_assert(observer->done == NULL);
     buf_fini(&observer->key);
-    service_range_fini(&observer->range);
+    service_creation_search_fini(&observer->oldest);
 }

@@ -338,6 +338,7 @@ void lock__free(struct service *service)
 {
     struct lock_queues *queues = service->lock_queues;
 
+    creation__free(service);
     if (queues == NULL)
         return;
     dkv_assert(list_is_empty(&queues->all));

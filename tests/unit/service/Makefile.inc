@@ -37,6 +37,11 @@ tests_unit_service_test_election_SOURCES = tests/unit/service/test_election.c $(
 tests_unit_service_test_election_CPPFLAGS = $(service_cppflags)
 tests_unit_service_test_election_LDADD = $(UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/service/test_creation
+tests_unit_service_test_creation_SOURCES = tests/unit/service/test_creation.c $(service_fixture)
+tests_unit_service_test_creation_CPPFLAGS = $(service_cppflags)
+tests_unit_service_test_creation_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/service/test_bounds
 tests_unit_service_test_bounds_SOURCES = tests/unit/service/test_bounds.c $(service_reading)
 tests_unit_service_test_bounds_CPPFLAGS = $(service_cppflags)

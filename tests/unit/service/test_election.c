@@ -137,6 +137,23 @@ static void a_deleted_candidate_fails_and_promotes_nobody_early(void **state)
     assert_int_equal(waiter->status, DKV_PENDING);
 }
 
+static void a_candidate_waits_on_when_its_predecessor_leaves(void **state)
+{
+    struct client *last;
+
+    (void)state;
+    publish_tokens("\"allow write e/\",\"allow list e/\"");
+    (void)campaign("e/10");
+    (void)campaign("e/1");
+    last = campaign("e/2");
+    (void)campaign("e/20");
+    delete_key("e/20");
+    delete_key("e/1");
+    assert_int_equal(last->status, DKV_PENDING);
+    delete_key("e/10");
+    assert_int_equal(last->status, DKV_OK);
+}
+
 static void the_leader_is_replaced_when_its_lease_expires(void **state)
 {
     struct client *next;
@@ -348,6 +365,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         RUN(candidates_lead_in_the_order_of_their_arrival),
         RUN(a_deleted_candidate_fails_and_promotes_nobody_early),
+        RUN(a_candidate_waits_on_when_its_predecessor_leaves),
         RUN(the_leader_is_replaced_when_its_lease_expires),
         RUN(a_long_wait_ends_with_a_linearizable_read),
         RUN(deletions_that_have_left_the_window_are_not_missed),

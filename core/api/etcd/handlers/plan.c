@@ -4,6 +4,9 @@
 #include "base/minmax.h"
 #include "service/service.h"
 
+/* Up to so many keys, a scan costs less than a search by creation. */
+enum { SHORT_QUEUE_KEYS = 16 };
+
 struct planner {
     struct plan *plan;
     struct message_arena *arena;
@@ -226,6 +229,21 @@ static int plan_block(struct planner *p, const Pb__TxnRequest *request, struct a
     return status;
 }
 
+/* The Ranges at the end of a branch see the state that the transaction leaves. */
+static void plan_searches(struct plan_branch *branch)
+{
+    for (size_t i = branch->count; i-- > 0 && branch->ops[i].kind == KV_TXN_GET;) {
+        struct plan_step *step = &branch->steps[i];
+
+        step->is_by_creation =
+            !step->is_past && selection_is_by_creation(step->request->request_range);
+        if (step->is_by_creation) {
+            branch->ops[i].limit = SHORT_QUEUE_KEYS;
+            branch->ops[i].flags &= ~KV_GET_COUNT;
+        }
+    }
+}
+
 int plan_txn(const Pb__TxnRequest *request, struct message_arena *arena,
              const struct service *service, struct plan *plan_out)
 {
@@ -239,9 +257,11 @@ int plan_txn(const Pb__TxnRequest *request, struct message_arena *arena,
                         &plan_out->root);
     /* Conditions alone ask for no stale read. */
     plan_out->is_serializable &= request->n_success + request->n_failure > 0;
-    if (status == DKV_OK)
-        status = plan_check_overlap(plan_out);
-    return status;
+    if (status != DKV_OK)
+        return status;
+    plan_searches(&plan_out->root.branches[true]);
+    plan_searches(&plan_out->root.branches[false]);
+    return plan_check_overlap(plan_out);
 }
 
 void plan_refuse(struct kv_txn_op *op, struct kv_condition *condition)

@@ -16,6 +16,7 @@ struct plan_step {
     const Pb__RequestOp *request;
     struct plan_block *inner; /* of a transaction */
     bool is_past;             /* A Range at a revision, which is read after the transaction. */
+    bool is_by_creation;      /* A Range that is read after it too, if it has many keys. */
     /* For the caller: the packed response, and which branch of an inner transaction ran. */
     struct evbuffer *response;
     bool succeeded;

@@ -130,7 +130,10 @@ static void end_step(void *ctx, const struct kv_txn_op *op, const struct kv_op_r
     t->depth -= op->kind == KV_TXN_INNER;
     step = step_of(t, op);
     t->has_changed |= op->kind == KV_TXN_PUT || (op->kind == KV_TXN_DELETE && result->count > 0);
-    if (op->kind == KV_TXN_GET && !step->is_past) {
+    if (step->is_by_creation && result->has_more) {
+        step->is_past = true;
+        free_range(step);
+    } else if (op->kind == KV_TXN_GET && !step->is_past) {
         (void)step_header(t, &step->range->header);
         step->range->count = result->count;
         /* Sorting may take many turns, and a visitor cannot pause the run. */
@@ -236,6 +239,7 @@ static void complete_steps(struct rpc *rpc)
         if (step->is_past) {
             service_spend(rpc->op.service, budget.spent);
             t->past.other_bytes = t->bytes;
+            t->past.revision = t->request.result.revision;
             range_read(rpc, step->request->request_range, SERVICE_STALE, on_past);
             return;
         }
