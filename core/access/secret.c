@@ -4,6 +4,7 @@
 #include <sys/random.h>
 
 #include <openssl/crypto.h>
+#include <openssl/evp.h>
 #include <openssl/sha.h>
 
 #include "base/assert.h"
@@ -15,19 +16,17 @@ static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwx
 
 void access_secret_encode(const struct access_hash *bits, char text_out[ACCESS_SECRET_LEN + 1])
 {
-    uint8_t random[RANDOM_BYTES + 1] = {0}; /* one zero byte more: whole groups of three */
+    uint8_t base64[(RANDOM_BYTES + 2) / 3 * 4 + 1];
     char *at = text_out + sizeof(prefix) - 1;
 
-    memcpy(random, bits->bytes, RANDOM_BYTES);
     memcpy(text_out, prefix, sizeof(prefix) - 1);
-    for (size_t i = 0; i < sizeof(random); i += 3) {
-        uint32_t group = (uint32_t)random[i] << 16 | (uint32_t)random[i + 1] << 8 | random[i + 2];
-
-        for (int shift = 18; shift >= 0; shift -= 6)
-            *at++ = digits[group >> shift & 63];
-    }
-    text_out[ACCESS_SECRET_LEN] = '\0'; /* in place of the last digit, which is of the zero byte */
-    OPENSSL_cleanse(random, sizeof(random));
+    (void)EVP_EncodeBlock(base64, bits->bytes, RANDOM_BYTES);
+    /* A secret has the URL alphabet, and no padding. */
+    for (const uint8_t *digit = base64; *digit != '='; digit++)
+        *at++ = (char)(*digit == '+' ? '-' : *digit == '/' ? '_' : *digit);
+    dkv_assert(at == text_out + ACCESS_SECRET_LEN);
+    *at = '\0';
+    OPENSSL_cleanse(base64, sizeof(base64));
 }
 
 bool access_secret_make(char text_out[ACCESS_SECRET_LEN + 1])
