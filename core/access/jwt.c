@@ -130,15 +130,7 @@ bool jwt_is_shaped(struct dkv_slice text)
 
 static bool decode_base64url(struct dkv_slice part, struct buf *to)
 {
-    const char *from = part.data;
-    char padded[TEXT_MAX + 3];
-    size_t len = 0;
-
-    for (; len < part.len; len++)
-        padded[len] = (char)(from[len] == '-' ? '+' : from[len] == '_' ? '/' : from[len]);
-    while (len % 4 != 0)
-        padded[len++] = '=';
-    return len > 0 && text_decode_base64(to, padded, len) && to->len > 0;
+    return text_decode_base64(to, part.data, part.len) && to->len > 0;
 }
 
 static json_t *decode_json(struct dkv_slice part)
