@@ -1,7 +1,10 @@
 libdkvcore_a_SOURCES += \
     core/access/board.h core/access/board.c \
     core/access/change.h core/access/change.c \
+    core/access/document.h core/access/document.c \
     core/access/edit.h core/access/edit.c \
+    core/access/item.h core/access/item.c \
+    core/access/list.h core/access/list.c \
     core/access/jwt.h core/access/jwt.c \
     core/access/logins.h core/access/logins.c \
     core/access/password.h core/access/password.c \

@@ -148,6 +148,16 @@ uint64_t access_board_revision(const struct access_board *board)
     return atomic_load(&board->revision);
 }
 
+struct access_table *access_board_table(struct access_board *board)
+{
+    struct access_table *table;
+
+    (void)pthread_mutex_lock(&board->lock);
+    table = access_table_ref(board->state.table);
+    (void)pthread_mutex_unlock(&board->lock);
+    return table;
+}
+
 bool access_board_look(struct access_board *board, uint64_t *version,
                        struct access_state *state_out)
 {

@@ -51,6 +51,9 @@ bool access_board_is_enabled(const struct access_board *board);
 uint64_t
 access_board_revision(const struct access_board *board); /* of the table; 0: there is none */
 
+/* Gives a reference, or NULL. */
+struct access_table *access_board_table(struct access_board *board);
+
 /* If something has changed since *version, gives it with a reference to the table. */
 bool access_board_look(struct access_board *board, uint64_t *version,
                        struct access_state *state_out);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "access/document.h"
 #include "access/table_json.h"
 #include "base/assert.h"
 #include "base/mem.h"
@@ -13,10 +14,80 @@
 enum { GONE_AFTER_S = 24 * 3600 };
 
 struct access_draft {
-    json_t *document;
-    json_t *auth, *users, *roles; /* parts of it; NULL until a user or role is edited */
+    struct access_document document;
+    json_t *auth; /* a part of its frame; NULL until a user or role is edited */
     bool has_changed;
 };
+
+/* --- items --- */
+
+/* NULL if there is none.  An import edits the item that it has just added, so it begins at the end. */
+static struct access_item **find(const struct access_draft *d, enum access_kind kind,
+                                 const char *name)
+{
+    const struct access_list *list = &d->document.lists[kind];
+
+    for (size_t i = list->items.count; i-- > 0;) {
+        if (strcmp(list->items.at[i]->name, name) == 0)
+            return &list->items.at[i];
+    }
+    return NULL;
+}
+
+/* The table keeps its item, and the draft gets a copy whose JSON it may change. */
+static json_t *own_json(struct access_item **slot)
+{
+    struct access_item *shared = *slot;
+
+    if (shared->text.len > 0) {
+        *slot = access_item_new(shared->kind, shared->name, json_deep_copy(shared->json),
+                                (struct dkv_slice){0});
+        access_item_unref(shared);
+    }
+    return (*slot)->json;
+}
+
+/* NULL if there is none. */
+static json_t *open_item(struct access_draft *d, enum access_kind kind, const char *name)
+{
+    struct access_item **slot = find(d, kind, name);
+
+    return slot != NULL ? own_json(slot) : NULL;
+}
+
+/* Takes the JSON. */
+static void add_item(struct access_draft *d, enum access_kind kind, const char *name, json_t *json)
+{
+    ARRAY_PUSH(&d->document.lists[kind].items,
+               access_item_new(kind, name, json, (struct dkv_slice){0}));
+}
+
+static bool is_gone(const struct access_item *item, int64_t now_s)
+{
+    return item->kind == ACCESS_TOKENS && item->token.expires_s != 0 &&
+           item->token.expires_s <= now_s - GONE_AFTER_S;
+}
+
+/* It also removes the tokens that expired long before now_s.  False: it has removed nothing. */
+static bool remove_items(struct access_draft *d, enum access_kind kind, const char *name,
+                         int64_t now_s)
+{
+    struct access_list *list = &d->document.lists[kind];
+    size_t count = list->items.count;
+
+    list->items.count = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct access_item *item = list->items.at[i];
+
+        if (strcmp(item->name, name) == 0 || is_gone(item, now_s))
+            access_item_unref(item);
+        else
+            list->items.at[list->items.count++] = item;
+    }
+    return list->items.count < count;
+}
+
+/* --- helpers for users and roles --- */
 
 static int changed(struct access_draft *d)
 {
@@ -38,9 +109,9 @@ static bool is_root(const char *name)
 }
 
 /* NULL if there is no such user. */
-static json_t *roles_of(const struct access_draft *d, const char *user)
+static json_t *roles_of(struct access_draft *d, const char *user)
 {
-    return json_object_get(json_object_get(d->users, user), "roles");
+    return json_object_get(open_item(d, ACCESS_USERS, user), "roles");
 }
 
 /* SIZE_MAX if the list lacks the name. */
@@ -74,29 +145,23 @@ static int set_limit(struct access_draft *d, json_t *holder, uint32_t max_writes
         json_object_del(holder, "max_writes");
     else
         json_object_set_new(holder, "max_writes", json_integer(max_writes));
-    access_document_upgrade(d->document, ACCESS_VERSION_LIMITS);
+    access_document_upgrade(&d->document, ACCESS_VERSION_LIMITS);
     d->has_changed = true;
     return DKV_OK;
 }
 
 static int limit_user(struct access_draft *d, const struct access_edit *edit)
 {
-    json_t *user = json_object_get(d->users, edit->user);
+    json_t *user = open_item(d, ACCESS_USERS, edit->user);
 
     return user != NULL ? set_limit(d, user, edit->max_writes) : ACCESS_ENO_USER;
 }
 
 static int limit_token(struct access_draft *d, const struct access_edit *edit)
 {
-    const json_t *tokens = json_object_get(d->document, "tokens");
+    json_t *token = open_item(d, ACCESS_TOKENS, edit->token);
 
-    for (size_t i = 0; i < json_array_size(tokens); i++) {
-        json_t *token = json_array_get(tokens, i);
-
-        if (strcmp(json_string_value(json_object_get(token, "name")), edit->token) == 0)
-            return set_limit(d, token, edit->max_writes);
-    }
-    return DKV_ENOENT;
+    return token != NULL ? set_limit(d, token, edit->max_writes) : DKV_ENOENT;
 }
 
 /* --- the switch --- */
@@ -144,7 +209,7 @@ static int add_user(struct access_draft *d, const struct access_edit *edit)
 
     if (!access_user_name_is_valid(edit->user))
         return edit->user[0] == '\0' ? ACCESS_EUSER_EMPTY : ACCESS_ENAME;
-    if (json_object_get(d->users, edit->user) != NULL)
+    if (find(d, ACCESS_USERS, edit->user) != NULL)
         return ACCESS_EUSER_EXISTS;
     user = json_pack("{s:[]}", "roles");
     if (edit->is_certificate_only)
@@ -152,7 +217,7 @@ static int add_user(struct access_draft *d, const struct access_edit *edit)
     else
         set_verifier(user, edit->verifier);
     (void)set_limit(d, user, edit->max_writes);
-    json_object_set_new(d->users, edit->user, user);
+    add_item(d, ACCESS_USERS, edit->user, user);
     return changed(d);
 }
 
@@ -160,12 +225,12 @@ static int delete_user(struct access_draft *d, const struct access_edit *edit)
 {
     if (is_enabled(d) && is_root(edit->user))
         return ACCESS_EROOT_NEEDED;
-    return json_object_del(d->users, edit->user) == 0 ? changed(d) : ACCESS_ENO_USER;
+    return remove_items(d, ACCESS_USERS, edit->user, edit->now_s) ? changed(d) : ACCESS_ENO_USER;
 }
 
 static int set_password(struct access_draft *d, const struct access_edit *edit)
 {
-    json_t *user = json_object_get(d->users, edit->user);
+    json_t *user = open_item(d, ACCESS_USERS, edit->user);
 
     if (user == NULL)
         return ACCESS_ENO_USER;
@@ -180,7 +245,7 @@ static int grant_role(struct access_draft *d, const struct access_edit *edit)
 
     if (roles == NULL)
         return ACCESS_ENO_USER;
-    if (!is_root(edit->role) && json_object_get(d->roles, edit->role) == NULL)
+    if (!is_root(edit->role) && find(d, ACCESS_ROLES, edit->role) == NULL)
         return ACCESS_ENO_ROLE;
     if (index_of(roles, edit->role) != SIZE_MAX)
         return DKV_OK;
@@ -205,21 +270,26 @@ static int add_role(struct access_draft *d, const struct access_edit *edit)
 {
     if (!access_user_name_is_valid(edit->role))
         return edit->role[0] == '\0' ? ACCESS_EROLE_EMPTY : ACCESS_ENAME;
-    if (json_object_get(d->roles, edit->role) != NULL)
+    if (find(d, ACCESS_ROLES, edit->role) != NULL)
         return ACCESS_EROLE_EXISTS;
-    json_object_set_new(d->roles, edit->role, json_array());
+    add_item(d, ACCESS_ROLES, edit->role, json_array());
     return changed(d);
 }
 
 static int delete_role(struct access_draft *d, const struct access_edit *edit)
 {
+    const struct access_list *users = &d->document.lists[ACCESS_USERS];
+
     if (is_enabled(d) && is_root(edit->role))
         return ACCESS_EROOT_NEEDED;
-    if (json_object_del(d->roles, edit->role) != 0)
+    if (!remove_items(d, ACCESS_ROLES, edit->role, edit->now_s))
         return ACCESS_ENO_ROLE;
-    for (void *at = json_object_iter(d->users); at != NULL;
-         at = json_object_iter_next(d->users, at))
-        (void)remove_name(json_object_get(json_object_iter_value(at), "roles"), edit->role);
+    for (size_t i = 0; i < users->items.count; i++) {
+        struct access_item **user = &users->items.at[i];
+
+        if (index_of(json_object_get((*user)->json, "roles"), edit->role) != SIZE_MAX)
+            (void)remove_name(json_object_get(own_json(user), "roles"), edit->role);
+    }
     return changed(d);
 }
 
@@ -283,7 +353,7 @@ static void add_permission(json_t *list, json_t *added)
 static int grant_permission(struct access_draft *d, const struct access_edit *edit)
 {
     const struct access_permission *p = &edit->permission;
-    json_t *list = json_object_get(d->roles, edit->role);
+    json_t *list = open_item(d, ACCESS_ROLES, edit->role);
 
     if (!access_permission_is_valid(p))
         return ACCESS_ERANGE;
@@ -297,7 +367,7 @@ static int grant_permission(struct access_draft *d, const struct access_edit *ed
 
 static int revoke_permission(struct access_draft *d, const struct access_edit *edit)
 {
-    json_t *list = json_object_get(d->roles, edit->role);
+    json_t *list = open_item(d, ACCESS_ROLES, edit->role);
 
     if (list == NULL)
         return ACCESS_ENO_ROLE;
@@ -305,14 +375,6 @@ static int revoke_permission(struct access_draft *d, const struct access_edit *e
 }
 
 /* --- tokens --- */
-
-static bool stays(const json_t *token, const char *left_out, int64_t now_s)
-{
-    int64_t expires_s = json_integer_value(json_object_get(token, "expires"));
-
-    return strcmp(json_string_value(json_object_get(token, "name")), left_out) != 0 &&
-           (expires_s == 0 || expires_s > now_s - GONE_AFTER_S);
-}
 
 static bool needs_version_2(const json_t *token)
 {
@@ -334,12 +396,7 @@ static bool needs_version_2(const json_t *token)
 /* It leaves etcd's authRevision alone, because a new one invalidates all JWTs. */
 static int delete_token(struct access_draft *d, const struct access_edit *edit)
 {
-    json_t *tokens = json_object_get(d->document, "tokens");
-
-    for (size_t i = json_array_size(tokens); i-- > 0;) {
-        if (!stays(json_array_get(tokens, i), edit->token, edit->now_s))
-            json_array_remove(tokens, i);
-    }
+    (void)remove_items(d, ACCESS_TOKENS, edit->token, edit->now_s);
     d->has_changed = true;
     return DKV_OK;
 }
@@ -348,11 +405,11 @@ static int put_token(struct access_draft *d, const struct access_edit *edit)
 {
     dkv_assert(strcmp(edit->token, edit->wish->token.name) == 0);
     (void)delete_token(d, edit);
-    json_array_append(json_object_get(d->document, "tokens"), edit->wish->json);
+    add_item(d, ACCESS_TOKENS, edit->token, json_deep_copy(edit->wish->json));
     if (needs_version_2(edit->wish->json))
-        access_document_upgrade(d->document, ACCESS_VERSION_USERS);
+        access_document_upgrade(&d->document, ACCESS_VERSION_USERS);
     if (edit->wish->token.max_writes != 0)
-        access_document_upgrade(d->document, ACCESS_VERSION_LIMITS);
+        access_document_upgrade(&d->document, ACCESS_VERSION_LIMITS);
     return DKV_OK;
 }
 
@@ -394,25 +451,22 @@ struct access_draft *access_draft_new(const struct access_table *table)
 {
     struct access_draft *d = xcalloc(1, sizeof(*d));
 
-    d->document = access_table_copy(table);
+    access_document_copy(access_table_document(table), &d->document);
     return d;
 }
 
 /* Older releases cannot read version 2, so a change of tokens must not need it. */
 static void open_users(struct access_draft *d)
 {
-    access_document_upgrade(d->document, ACCESS_VERSION_USERS);
-    if (json_object_get(d->document, "auth") == NULL)
-        json_object_set_new(d->document, "auth", json_pack("{s:{},s:{}}", "users", "roles"));
-    d->auth = json_object_get(d->document, "auth");
-    d->users = json_object_get(d->auth, "users");
-    d->roles = json_object_get(d->auth, "roles");
-    dkv_assert(d->users != NULL && d->roles != NULL);
+    access_document_upgrade(&d->document, ACCESS_VERSION_USERS);
+    if (json_object_get(d->document.frame, "auth") == NULL)
+        json_object_set_new(d->document.frame, "auth", json_pack("{s:{},s:{}}", "users", "roles"));
+    d->auth = json_object_get(d->document.frame, "auth");
 }
 
 void access_draft_free(struct access_draft **draft)
 {
-    json_decref((*draft)->document);
+    access_document_fini(&(*draft)->document);
     free(*draft);
     *draft = NULL;
 }
@@ -434,5 +488,5 @@ void access_draft_set_revision(struct access_draft *draft, int64_t revision)
 void access_draft_write(const struct access_draft *draft, struct buf *text_out)
 {
     if (draft->has_changed)
-        access_document_write(draft->document, text_out);
+        access_document_write(&draft->document, text_out);
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "access/document.h"
 #include "access/table_json.h"
 #include "base/assert.h"
 #include "base/error.h"
@@ -13,12 +14,8 @@
 struct access_table {
     _Atomic uint32_t refs;
     uint64_t revision;
-    json_t *root; /* has all texts */
-    struct access_token *tokens;
-    struct access_rule *rules; /* of all tokens */
-    size_t count;
-    const struct access_token **by_hash; /* those with a secret */
-    size_t secrets_count;
+    size_t bytes;
+    struct access_document document;
     struct access_users users;
 };
 
@@ -73,6 +70,8 @@ static int read_rules(const json_t *list, struct access_rule *rules, struct acce
     }
     token->rules = rules;
     token->rules_count = count;
+    for (size_t i = 0; i < count; i++)
+        token->has_typo |= access_token_typo(token, i).is_certain;
     return DKV_OK;
 }
 
@@ -119,73 +118,23 @@ int access_token_read(const json_t *json, struct access_rule *rules, struct acce
 
 /* --- all --- */
 
-static int by_hash(const void *a, const void *b)
-{
-    const struct access_token *const *left = a, *const *right = b;
-
-    return memcmp((*left)->hash.bytes, (*right)->hash.bytes, sizeof((*left)->hash.bytes));
-}
-
-static void sort(struct access_table *t)
-{
-    for (size_t i = 0; i < t->count; i++) {
-        if (t->tokens[i].certificate == NULL)
-            t->by_hash[t->secrets_count++] = &t->tokens[i];
-    }
-    for (size_t i = 0; i < t->users.users_count; i++) {
-        if (t->users.users[i].salt != NULL)
-            t->by_hash[t->secrets_count++] = &t->users.users[i].token;
-    }
-    if (t->secrets_count > 0)
-        qsort(t->by_hash, t->secrets_count, sizeof(t->by_hash[0]), by_hash);
-}
-
-static size_t count_rules(const json_t *list)
-{
-    size_t count = 0;
-
-    for (size_t i = 0; i < json_array_size(list); i++)
-        count += json_array_size(json_object_get(json_array_get(list, i), "rules"));
-    return count;
-}
-
-static int read_tokens(struct access_table *t, struct dkv_error *err)
-{
-    const json_t *list = json_object_get(t->root, "tokens");
-    size_t count = json_array_size(list), rules = 0;
-    json_int_t version = json_integer_value(json_object_get(t->root, "version"));
-
-    if (version < ACCESS_VERSION_FIRST || version > ACCESS_VERSION_LIMITS || !json_is_array(list))
-        return dkv_error_set(err, DKV_EINVAL, "it is no table of tokens that this version knows");
-    if (access_users_read(json_object_get(t->root, "auth"), &t->users, err) != DKV_OK)
-        return DKV_EINVAL;
-    t->tokens = xcalloc(count + 1, sizeof(t->tokens[0]));
-    t->by_hash = xcalloc(count + t->users.users_count + 1, sizeof(t->by_hash[0]));
-    t->rules = xcalloc(count_rules(list) + 1, sizeof(t->rules[0]));
-    for (size_t i = 0; i < count; i++) {
-        int status =
-            access_token_read(json_array_get(list, i), t->rules + rules, &t->tokens[i], err);
-
-        if (status != DKV_OK)
-            return status;
-        rules += t->tokens[i].rules_count;
-        t->count++;
-    }
-    sort(t);
-    return DKV_OK;
-}
-
 int access_table_new(struct dkv_slice text, uint64_t revision, struct access_table **table_out,
                      struct dkv_error *err)
 {
+    return access_table_next(NULL, text, revision, table_out, err);
+}
+
+int access_table_next(const struct access_table *base, struct dkv_slice text, uint64_t revision,
+                      struct access_table **table_out, struct dkv_error *err)
+{
     struct access_table *t = xcalloc(1, sizeof(*t));
-    int status;
+    int status = access_document_read(text, access_table_document(base), &t->document, err);
 
     atomic_init(&t->refs, 1);
     t->revision = revision;
-    t->root = text.len == 0 ? json_pack("{s:i,s:[]}", "version", ACCESS_VERSION_FIRST, "tokens")
-                            : json_loadb(text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
-    status = read_tokens(t, err);
+    t->bytes = text.len;
+    if (status == DKV_OK)
+        status = access_users_link(&t->document, &t->users, err);
     if (status == DKV_OK)
         *table_out = t;
     else
@@ -205,10 +154,7 @@ void access_table_unref(struct access_table *table)
     if (table == NULL || atomic_fetch_sub_explicit(&table->refs, 1, memory_order_acq_rel) != 1)
         return;
     access_users_fini(&table->users);
-    json_decref(table->root);
-    free(table->tokens);
-    free(table->rules);
-    free((void *)table->by_hash);
+    access_document_fini(&table->document);
     free(table);
 }
 
@@ -217,32 +163,41 @@ uint64_t access_table_revision(const struct access_table *table)
     return table == NULL ? 0 : table->revision;
 }
 
+size_t access_table_bytes(const struct access_table *table)
+{
+    return table == NULL ? 0 : table->bytes;
+}
+
+static const struct access_list *list_of(const struct access_table *table, enum access_kind kind)
+{
+    static const struct access_list none;
+
+    return table == NULL ? &none : &table->document.lists[kind];
+}
+
 const struct access_token *access_table_at(const struct access_table *table, size_t i)
 {
-    return table != NULL && i < table->count ? &table->tokens[i] : NULL;
+    const struct access_list *tokens = list_of(table, ACCESS_TOKENS);
+
+    return i < tokens->items.count ? &tokens->items.at[i]->token : NULL;
 }
 
 const struct access_token *access_table_named(const struct access_table *table, const char *name)
 {
-    const struct access_token *token;
+    const struct access_place *found = access_list_find(list_of(table, ACCESS_TOKENS), name);
 
-    for (size_t i = 0; (token = access_table_at(table, i)) != NULL; i++) {
-        if (strcmp(token->name, name) == 0)
-            break;
-    }
-    return token;
+    return found != NULL ? &found->item->token : NULL;
 }
 
-/* The search looks at the hash, from which nobody gets nearer to a secret. */
 const struct access_token *access_table_with_hash(const struct access_table *table,
                                                   const struct access_hash *hash)
 {
-    const struct access_token wanted = {.hash = *hash}, *key = &wanted, **found;
+    const struct access_item *found = access_list_find_hash(list_of(table, ACCESS_TOKENS), hash);
 
-    if (table == NULL || table->secrets_count == 0)
-        return NULL;
-    found = bsearch(&key, table->by_hash, table->secrets_count, sizeof(table->by_hash[0]), by_hash);
-    return found != NULL && access_hash_equal(&(*found)->hash, hash) ? *found : NULL;
+    if (found != NULL)
+        return &found->token;
+    found = access_list_find_hash(list_of(table, ACCESS_USERS), hash);
+    return found != NULL ? &access_users_find(&table->users, found->name)->token : NULL;
 }
 
 const struct access_token *access_table_with_certificate(const struct access_table *table,
@@ -257,10 +212,9 @@ const struct access_token *access_table_with_certificate(const struct access_tab
     return token;
 }
 
-json_t *access_table_copy(const struct access_table *table)
+const struct access_document *access_table_document(const struct access_table *table)
 {
-    return table == NULL ? json_pack("{s:i,s:[]}", "version", ACCESS_VERSION_FIRST, "tokens")
-                         : json_deep_copy(table->root);
+    return table == NULL ? NULL : &table->document;
 }
 
 const struct access_users *access_table_users(const struct access_table *table)
@@ -268,23 +222,4 @@ const struct access_users *access_table_users(const struct access_table *table)
     static const struct access_users none;
 
     return table == NULL ? &none : &table->users;
-}
-
-void access_document_upgrade(json_t *document, enum access_version at_least)
-{
-    if (json_integer_value(json_object_get(document, "version")) < at_least)
-        json_object_set_new(document, "version", json_integer(at_least));
-}
-
-static int add_text(const char *text, size_t len, void *to)
-{
-    buf_add(to, text, len);
-    return 0;
-}
-
-void access_document_write(const json_t *document, struct buf *text_out)
-{
-    int failed = json_dump_callback(document, add_text, text_out, JSON_COMPACT);
-
-    dkv_assert(failed == 0);
 }

@@ -19,8 +19,13 @@
 
 #define ACCESS_NAME_MAX       64u
 #define ACCESS_MAX_WRITES_MAX 1000000u
-/* The document is parsed on the thread that applies writes. */
+/* Each change writes the whole document, and a start parses it on the thread that applies writes. */
 #define ACCESS_DOCUMENT_MAX (512u << 10)
+
+static inline size_t access_document_max(size_t value_max)
+{
+    return value_max < ACCESS_DOCUMENT_MAX ? value_max : ACCESS_DOCUMENT_MAX;
+}
 
 struct access_token {
     const char *name;
@@ -30,6 +35,7 @@ struct access_token {
     const struct access_rule *rules;
     size_t rules_count;
     uint64_t literal;    /* a bit for each rule that is exempt from the checks for typos */
+    bool has_typo;       /* Some rule is certainly mistyped, and not literal. */
     unsigned rights;     /* those that some rule allows */
     uint32_t max_writes; /* a second, on each node; 0: no limit */
     const struct access_user *user; /* whom it stands for; NULL for an ordinary token */
@@ -40,11 +46,15 @@ struct access_table;
 /* From the document, with one reference.  DKV_EINVAL: it makes no sense to this version. */
 int access_table_new(struct dkv_slice text, uint64_t revision, struct access_table **table_out,
                      struct dkv_error *err);
+/* The same, but it parses only what differs from `base`, which may be any table or NULL. */
+int access_table_next(const struct access_table *base, struct dkv_slice text, uint64_t revision,
+                      struct access_table **table_out, struct dkv_error *err);
 struct access_table *access_table_ref(struct access_table *table);
 void access_table_unref(struct access_table *table); /* NULL is fine */
 
 /* Of the key that holds it.  A table that is NULL has revision 0 and no tokens, here and below. */
 uint64_t access_table_revision(const struct access_table *table);
+size_t access_table_bytes(const struct access_table *table); /* of the document */
 /* NULL behind the last; by name. */
 const struct access_token *access_table_at(const struct access_table *table, size_t i);
 const struct access_token *access_table_named(const struct access_table *table, const char *name);

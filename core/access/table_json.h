@@ -7,21 +7,10 @@
 
 #include "access/users.h"
 
-enum access_version { ACCESS_VERSION_FIRST = 1, ACCESS_VERSION_USERS, ACCESS_VERSION_LIMITS };
-
-/* Gives a copy of the document, to be changed. */
-json_t *access_table_copy(const struct access_table *table);
-void access_document_upgrade(json_t *document, enum access_version at_least);
-void access_document_write(const json_t *document, struct buf *text_out);
-
 json_t *access_hash_json(const struct access_hash *hash);
 bool access_hash_read(const char *text, struct access_hash *hash_out);
 /* Reads the member "max_writes", and gives 0 if it is absent or null. */
 int access_limit_read(const json_t *object, uint32_t *max_writes_out, struct dkv_error *err);
-
-/* Borrows from `auth`, which may be NULL.  `all` starts zeroed, and needs its fini in any case. */
-int access_users_read(const json_t *auth, struct access_users *all, struct dkv_error *err);
-void access_users_fini(struct access_users *all);
 
 /* Reads one token of the document, and borrows from json.  The rules go into `rules`, which has
  * room for ACCESS_RULES_MAX. */

@@ -32,8 +32,7 @@ struct access_users {
     size_t users_count;
     struct access_role *roles; /* by name */
     size_t roles_count;
-    char **strings; /* that the others point to */
-    size_t strings_count;
+    const struct access_role **grants; /* the roles of all users */
 };
 
 /* Never NULL, also for a table that is. */
@@ -43,5 +42,7 @@ const struct access_user *access_users_find(const struct access_users *all, cons
 const struct access_role *access_users_find_role(const struct access_users *all, const char *name);
 bool access_user_has_role(const struct access_user *user, const char *name);
 bool access_user_name_is_valid(const char *name);
+/* For qsort and bsearch, on anything that begins with a pointer to its name. */
+int access_compare_names(const void *a, const void *b);
 
 #endif

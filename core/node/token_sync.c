@@ -10,7 +10,7 @@ static void warn_of_typos(const struct access_table *table)
     uint64_t count = 0;
 
     for (size_t i = 0; (token = access_table_at(table, i)) != NULL; i++) {
-        for (size_t k = 0; k < token->rules_count; k++) {
+        for (size_t k = 0; token->has_typo && k < token->rules_count; k++) {
             struct access_typo typo = access_token_typo(token, k);
 
             if (typo.is_certain && count++ == 0) {
@@ -30,10 +30,12 @@ static void warn_of_typos(const struct access_table *table)
 /* A table that was not read must not let anybody in, nor keep those out that the last one let in. */
 void token_sync_take(void *board, uint64_t revision, struct dkv_slice value)
 {
-    struct access_table *table = NULL;
+    struct access_table *previous = access_board_table(board), *table = NULL;
     struct dkv_error err = {0};
+    int status = access_table_next(previous, value, revision, &table, &err);
 
-    if (access_table_new(value, revision, &table, &err) != DKV_OK) {
+    access_table_unref(previous);
+    if (status != DKV_OK) {
         log_error("access", "access.unreadable",
                   "the table of tokens cannot be read; the one before stays in force",
                   LOG_U64("revision", revision), LOG_STR("err", err.text), LOG_END);

@@ -1,6 +1,7 @@
 /* Any bytes as what decides who gets in: the first says whether the rest is the header Authorization of a
  * request, or the table of tokens, which a node gets from the log or in a snapshot.  Nobody gets in but with
  * a token that is valid; and a table that was read and written again is the same. */
+#include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -169,8 +170,8 @@ static void check_edit(const struct access_table *table, const struct access_edi
 
     access_draft_write(draft, &text);
     dkv_assert(status == DKV_OK || text.len == 0);
-    dkv_assert(access_table_new((struct dkv_slice){text.data, text.len}, 8, &edited, &err) ==
-               DKV_OK);
+    dkv_assert(access_table_next(table, (struct dkv_slice){text.data, text.len}, 8, &edited,
+                                 &err) == DKV_OK);
     access_table_unref(edited);
     access_draft_free(&draft);
     buf_fini(&text);
@@ -199,6 +200,29 @@ static void check_users(const struct access_table *table, const struct access_ta
     check_edit(table, &edit);
 }
 
+/* A text is refused or read alike with any base, and only if jansson takes it. */
+static void check_with_base(struct dkv_slice text, const struct access_table *whole)
+{
+    struct access_table *base, *table = NULL;
+    struct dkv_error err = {0};
+    const struct access_token *token;
+    json_t *json = json_loadb(text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
+    size_t i;
+
+    dkv_assert(access_table_new((struct dkv_slice){tokens, sizeof(tokens) - 1}, 6, &base, &err) ==
+               DKV_OK);
+    dkv_assert((access_table_next(base, text, 7, &table, &err) == DKV_OK) == (whole != NULL));
+    dkv_assert(whole == NULL || json != NULL || text.len == 0);
+    for (i = 0; (token = access_table_at(whole, i)) != NULL; i++) {
+        check_token(token, access_table_at(table, i));
+        check_found(table, token);
+    }
+    dkv_assert(whole == NULL || i == json_array_size(json_object_get(json, "tokens")));
+    json_decref(json);
+    access_table_unref(table);
+    access_table_unref(base);
+}
+
 static void check_table(const uint8_t *data, size_t size)
 {
     static const char nobody[] = "nobody has this name";
@@ -212,13 +236,15 @@ static void check_table(const uint8_t *data, size_t size)
 
     if (access_table_new((struct dkv_slice){data, size}, 7, &table, &err) != DKV_OK) {
         dkv_assert(err.text[0] != '\0');
+        check_with_base((struct dkv_slice){data, size}, NULL);
         return;
     }
+    check_with_base((struct dkv_slice){data, size}, table);
     draft = access_draft_new(table);
     dkv_assert(access_draft_edit(draft, &edit) == DKV_OK);
     access_draft_write(draft, &text);
     access_draft_free(&draft);
-    dkv_assert(access_table_new((struct dkv_slice){text.data, text.len}, 8, &again, &err) ==
+    dkv_assert(access_table_next(table, (struct dkv_slice){text.data, text.len}, 8, &again, &err) ==
                DKV_OK);
     for (size_t i = 0; (token = access_table_at(table, i)) != NULL; i++) {
         check_found(table, token);

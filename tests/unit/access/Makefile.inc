@@ -17,3 +17,7 @@ tests_unit_access_test_typo_LDADD = $(UNIT_LIBS)
 check_PROGRAMS += tests/unit/access/test_meters
 tests_unit_access_test_meters_SOURCES = tests/unit/access/test_meters.c
 tests_unit_access_test_meters_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/access/test_document
+tests_unit_access_test_document_SOURCES = tests/unit/access/test_document.c
+tests_unit_access_test_document_LDADD = $(UNIT_LIBS)
