@@ -165,9 +165,12 @@ static void send_warnings(struct node *n)
     struct node_view view;
     struct node_stats stats;
     struct warning_list list;
+    struct access_table *tokens = access_board_table(n->life->access);
     struct warning_facts facts = {.view = &view,
                                   .stats = &stats,
                                   .storage = n->monitor->storage,
+                                  .tokens_bytes = access_table_bytes(tokens),
+                                  .tokens_bytes_max = access_document_max(n->value_max),
                                   .certificate_expires_s = rest_first_expiry(
                                       p->http_transport, p->peer_transport, p->etcd_transport),
                                   .now_s = clock_wall_s()};
@@ -182,6 +185,7 @@ static void send_warnings(struct node *n)
     replica_send_warnings(n->replica, &list);
     warning_list_fini(&list);
     free(facts.certificates.rows);
+    access_table_unref(tokens);
 }
 
 static void sample(struct node *n, uint64_t now_us)

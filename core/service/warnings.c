@@ -162,6 +162,18 @@ static void check_leases(struct listing *l)
                "new ones are refused. See `dkvctl lease list`.");
 }
 
+/* The text names no node, so that clients show those of all members as one. */
+static void check_tokens(struct listing *l)
+{
+    const struct warning_facts *f = l->facts;
+
+    if (is_almost_full(f->tokens_bytes, f->tokens_bytes_max))
+        add(l,
+            "Tokens, users and roles take %s of at most %s, beyond which new ones are refused. "
+            "Delete unused ones, or shorten their rules.",
+            human_size((double)f->tokens_bytes).text, human_size((double)f->tokens_bytes_max).text);
+}
+
 static void check_unwritable_file(struct listing *l)
 {
     if (l->stats->unwritable_file != NULL)
@@ -293,6 +305,7 @@ static const struct {
     {"descriptors_low", check_descriptors},
     {"pool_full", check_pools},
     {"leases_low", check_leases},
+    {"token_table_almost_full", check_tokens},
     {"state_file_failing", check_unwritable_file},
     {"state_file_corrupted", check_corrupted_file},
     {"history_too_short", check_history},

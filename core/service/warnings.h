@@ -17,6 +17,7 @@ struct warning_facts {
     const struct node_stats *stats;
     struct storage_size storage;
     struct history_reach history;
+    size_t tokens_bytes, tokens_bytes_max; /* of the table with all tokens, users and roles */
     struct trust_rows certificates;
     int64_t certificate_expires_s, now_s; /* since 1970 */
 };

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/human.h"
 #include "service/auth/rights.h"
+#include "service/keys.h"
 #include "service/read/revisions.h"
 #include "service/warnings.h"
 #include "trust/trust.h"
@@ -21,6 +22,8 @@ static struct warning_list list_own(const struct call *call, const struct node_v
     struct warning_facts facts = {.view = view,
                                   .stats = &stats,
                                   .storage = service_storage_size(service),
+                                  .tokens_bytes = access_table_bytes(service_tokens(service)),
+                                  .tokens_bytes_max = service_tokens_max(service),
                                   .certificate_expires_s = service_certificate_expires(service),
                                   .now_s = clock_wall_s()};
 

@@ -146,6 +146,11 @@ static void test_failures_of_the_node(void **state)
     assert_only("pool_full", "of n3. Of 9 watches");
     view.leases = stats.deadlines_max = 10;
     assert_only("leases_low", "cluster.max_deadlines");
+    facts.tokens_bytes_max = 500 << 10;
+    facts.tokens_bytes = 400 << 10;
+    assert_none();
+    facts.tokens_bytes++;
+    assert_only("token_table_almost_full", "take 400 KiB of at most 500 KiB");
     stats.is_root_token_revoked = true;
     assert_only("root_token_retired", "n3 has a retired root token");
     facts.certificate_expires_s = 86400;
