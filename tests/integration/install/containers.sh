@@ -221,6 +221,8 @@ in_n1() { run_compose exec -T n1 "$@"; }
 checks_config() { in_n1 dkvd --config /etc/dkv-compose/dkv.conf --check-config; }
 check "exec checks the file beside the node" checks_config
 check "exec can import from a pipe" in_clone exec -T n1 dkvctl import --prefix piped/ /dev/stdin <<<'{"key":"a","value":"b"}'
+check "the image has glibc's module for UTF-16" in_clone exec -T n1 dkvctl import --dry-run - \
+    < <(iconv -f UTF-8 -t UTF-16 <<<'{"key":"a","value":"b"}')
 echo 'no_such_key = 1' >>"$conf"
 checks_config
 is "exec finds a mistake in a file that was replaced" 78 $?
