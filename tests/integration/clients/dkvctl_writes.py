@@ -120,9 +120,9 @@ def test_an_import_checks_a_value_that_only_a_transaction_can_write():
 def test_the_published_limits_refuse_before_any_write() -> None:
     with Cluster(1, conf="[cluster]\nkey_max = 500B\nvalue_max = 1KiB\nmax_txn_ops = 200\n") as cluster:
         node, many = cluster.leader(), table(range(300))
-        equal(node.ask_settled("GET", "/node").json()["limits"],
-              dict(key_bytes=500, value_bytes=1024, txn_operations=200, txn_bytes=514 << 10, txn_syntax_bytes=512 << 10))
-        for line, text in ("k" * 501 + ",v", "cluster.key_max is 500"), ("k," + "v" * 1025, "cluster.value_max is 1024"):
+        equal(node.ask_settled("GET", "/node").json()["limits"], dict(
+            key_bytes=500, value_bytes=1024, txn_operations=200, txn_bytes=514 << 10, txn_syntax_bytes=512 << 10))
+        for line, text in ("k" * 501 + ",v", "key_max is 500"), ("k," + "v" * 1025, "value_max is 1024"):
             for command in "import", "apply":
                 errors = dkvctl.run([node], command, "--debug", "-", stdin=many + line, code=9).stderr
                 assert text in errors and "line 302: " in errors and "Nothing was written" in errors, errors

@@ -18,7 +18,8 @@ def check_upgrade(failing: str, code: int, verbs: list[str]) -> None:
     systemctl.chmod(0o700)
     log.write_text("")
     script = re.search(r"^%posttrans\n(.*?)^%", SPEC, re.S | re.M)[1]
-    result = subprocess.run(["/bin/sh", "-c", script], env={"PATH": os.path.abspath(WORK)}, capture_output=True, text=True)
+    result = subprocess.run(["/bin/sh", "-c", script], env={"PATH": os.path.abspath(WORK)}, capture_output=True,
+                            text=True)
     equal((result.returncode, log.read_text().split()), (code, verbs), result.stderr)
     equal("was not restarted" in result.stderr, code != 0)
 
