@@ -10,9 +10,7 @@ const char *const exit_meanings[CTL_EXIT_COUNT] = {
     [CTL_FAILED] = "Failed for another reason.",
     [CTL_USAGE] = "The command line is wrong.",
     [CTL_NOT_FOUND] = "There is no such key, lease, member, token, user or role.",
-    [CTL_CONDITION] =
-        "A condition failed, the lock is taken, add or touch is not possible for the key, "
-        "or diff has found differences.",
+    [CTL_CONDITION] = "A condition, add or touch failed, the lock is taken, or diff found changes.",
     [CTL_UNHEALTHY] = "The cluster is unhealthy.",
     [CTL_UNREACHABLE] = "No endpoint of the cluster can be reached, or TLS failed.",
     [CTL_UNKNOWN] = "The write may or may not have taken effect.",
@@ -136,7 +134,8 @@ const struct command commands[] = {
                 "more. -o json "
                 "prints one object for each change, and -o raw only the new values. COMMAND "
                 "gets the value on standard input, and DKVCTL_WATCH_KEY, DKVCTL_WATCH_KEY_B64, "
-                "DKVCTL_WATCH_TYPE (put or delete) and DKVCTL_WATCH_REVISION. If it fails, the "
+                "DKVCTL_WATCH_TYPE (put or delete) and DKVCTL_WATCH_REVISION. "
+                "DKVCTL_WATCH_EXPIRED is 1 if a TTL or lease has run out. If COMMAND fails, the "
                 "watch ends with its exit code.",
      .example = "dkvctl watch --prefix services/"},
     {.name = "txn", .operands = "[FILE]", .run = run_txn,
