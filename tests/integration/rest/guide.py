@@ -1,11 +1,14 @@
 """A client that does what docs/rest.md says, with stock libraries and gateways, gets what it expects."""
-# needs: module:requests
+# needs: module:requests curl
 import json
+import re
 import socket
+import subprocess
+from pathlib import Path
 
 import requests
 
-from nodes import PATIENCE_S, Cluster, Tap, equal, tests_of, wait_for
+from nodes import PATIENCE_S, SRCDIR, Cluster, Tap, equal, tests_of, wait_for
 
 EVENTS = {"Accept": "text/event-stream"}
 web = requests.Session()
@@ -102,6 +105,22 @@ def test_a_ticket_repeats_an_acquisition_and_a_lease_shares_the_lock(node):
     equal(acquire("t?lease=" + first.json()["lease"]).body, first.body)
     refused = acquire(f"t?lease={first.json()['lease']}&ticket={'b' * 16}")
     assert refused.status == 400 and b"give ttl instead of lease" in refused.body, refused.body
+
+
+def test_counters_sessions_and_ranges_answer_as_shown(_):
+    guide = Path(SRCDIR, "docs/rest.md").read_text()
+    with Cluster(1) as cluster:
+        node = cluster.nodes[0]
+        for key in "hello", "order":
+            node.put(key, "from an earlier section")
+        for heading in "Ranges", "Counters", "Sessions":
+            block = guide.split(f"## {heading}\n")[1].split("```")[1]
+            for command, shown in re.findall(r"^\$ (.*)\n((?:[^$].*\n)*)", block, re.M):
+                command = command.replace("curl", "curl -q --noproxy '*'")
+                output = subprocess.run(["sh", "-c", command.replace("localhost:8500", f"127.0.0.1:{node.port}")],
+                                        check=True, capture_output=True, text=True).stdout
+                parts = re.split(r'\n?…\n?|(?<="revision":)\d+', shown.strip())
+                assert re.fullmatch(".*".join(map(re.escape, parts)), output.strip(), re.S), (command, output)
 
 
 def main():

@@ -174,12 +174,13 @@ def test_query_parameters_are_those_that_the_handlers_name(api):
     for template, method, operation in api.operations():
         if method == "HEAD" or operation["tags"] == ["static"]:
             continue
-        query = "?unknown=1&prefix=a" if template == "/kv/" else "?unknown=1"
+        query = "?unknown=1" + ("&prefix=a" if template == "/kv/" else
+                                "&add=1" if (method, template) == ("POST", "/kv/{key}") else "")
         detail = api.ask(400, method, example_of(template) + query).json()["detail"]
         assert " takes " in detail, (method, template, detail)
         named = set(detail.split(" takes ")[1].split(", ")) - {"no parameter"}
-        # A count has parameters of its own, and a single check has no use for those of all checks.
-        ignored = {"verbose", "exclude"} if "{check}" in template else {"count", "undo"}
+        # A count and a touch have their own parameters, and a single check has no use for those of all checks.
+        ignored = {"verbose", "exclude"} if "{check}" in template else {"count", "undo", "touch"}
         equal((method, template, api.parameters(template, method, "query") - ignored),
               (method, template, named - ignored))
 
@@ -207,6 +208,32 @@ def test_keys(api):
     changes = api.ask(200, "GET", "/watch?prefix=&previous=1&since=" + etag.strip('"'), lines=3)
     assert b'"previous"' in changes.body and b'"key_b64"' in changes.body
     api.ask(200, "DELETE", "/kv/?prefix=&all=yes")
+
+
+def test_counters_sessions_and_ranges(api):
+    once = {"Idempotency-Key": "add"}
+    for _ in range(2):
+        api.ask(200, "POST", "/kv/n?add=2&min=0&max=5&ttl=1h", None, once)
+    for _ in range(2):
+        api.ask(409, "POST", "/kv/n?add=9&max=5", None, {"Idempotency-Key": "refused"})
+    api.ask(412, "POST", "/kv/n?add=1", None, {"If-Match": '"1"'})
+    api.ask(204, "POST", "/kv/n?touch=1")
+    api.ask(404, "POST", "/kv/absent?touch=1")
+    etag = api.ask(204, "PUT", "/kv/n?lease=keep", b"3").headers["ETag"]
+    api.ask(404, "PUT", "/kv/absent?lease=keep", b"3")
+    assert "Dkv-Expires-In" in api.ask(200, "GET", "/kv/n").headers
+    api.ask(304, "GET", "/kv/n", None, {"If-None-Match": etag})
+    api.ask(412, "GET", "/kv/n", None, {"If-Match": '"1"'})
+    operations = [{"add": {"key": "m", "by": 1, "min": 0, "max": 1, "ttl": "1h"}},
+                  {"put": {"key": "n", "value": "text", "lease": "keep"}}, {"get": {"from": "m", "to_b64": "/w=="}}]
+    body = {"if": [{"key": "n", "is": "<", "value": 10}], "then": operations}
+    equal(api.ask(200, "POST", "/txn", body).json()["results"][0]["value"], "1")
+    api.ask(409, "POST", "/txn", body)
+    for query in "from=a&to=z&reverse=1&limit=1", "count=1&from=a&to=z":
+        api.ask(200, "GET", "/kv/?" + query)
+    since = api.ask(201, "PUT", "/kv/brief?ttl=100ms", b"x").headers["ETag"].strip('"')
+    wait_for(lambda: api.node.get("brief") is None)
+    assert b'"expired":true' in api.ask(200, "GET", "/watch?key=brief&since=" + since, lines=2).body
 
 
 def test_transactions(api):
