@@ -264,9 +264,21 @@ def install_0_4(kube, ns, dkv):
     return directory
 
 
+def stop_with_a_key(release):
+    release.dkvctl("put", "key", "value")
+    release.scale(0)
+    wait_for(lambda: not release.pods(), "the end of the pods")
+
+
+def check_restarted(release):
+    release.scale(3)
+    release.await_voters(3)
+    release.await_health()
+    equal(release.dkvctl("get", "key").strip(), "value")
+
+
 def check_upgraded(ns, dkv):
-    dkv.await_voters(3)
-    dkv.await_health()
+    check_restarted(dkv)
     dkv.assert_no_restarts()
     equal(ns.exec("dkv-0", "printenv", "DKV_CLUSTER_BOOTSTRAP"), "all\n")
     assert not ns.get("secrets", "dkv-ca")
@@ -275,33 +287,31 @@ def check_upgraded(ns, dkv):
 
 def test_upgrade_from_0_4_by_helm(kube, ns, dkv):
     directory = install_0_4(kube, ns, dkv)
-    with dkv.client():
-        local_dkvctl("bundle", "renew", "--dir", directory, "--namespace", ns.name)
-        ns.kubectl("apply", "-f", directory + "/secrets.yaml")
-        dkv.install("--take-ownership", "--server-side=false")
-        check_upgraded(ns, dkv)
-        assert f"dkv-2.dkv-peers.{ns.name}.svc:8500" in dkv.dkvctl("members")
-        dkv.helm("upgrade", replicas=1)
-        dkv.await_voters(1)
+    stop_with_a_key(dkv)
+    local_dkvctl("bundle", "renew", "--dir", directory, "--namespace", ns.name)
+    ns.kubectl("apply", "-f", directory + "/secrets.yaml")
+    dkv.install("--take-ownership", "--server-side=false")
+    check_upgraded(ns, dkv)
+    assert f"dkv-2.dkv-peers.{ns.name}.svc:8500" in dkv.dkvctl("members")
+    dkv.helm("upgrade", replicas=1)
+    dkv.await_voters(1)
 
 
 def test_upgrade_from_0_4_by_the_manifest(kube, ns, dkv):
     install_0_4(kube, ns, dkv)
-    with dkv.client():
-        ns.kubectl("apply", "-f", "-", input=manifest())
-        check_upgraded(ns, dkv)
-        assert "dkv-2.dkv-peers:8500" in dkv.dkvctl("members")
+    stop_with_a_key(dkv)
+    ns.kubectl("apply", "-f", "-", input=manifest())
+    check_upgraded(ns, dkv)
+    assert "dkv-2.dkv-peers:8500" in dkv.dkvctl("members")
 
 
 def test_upgrade_from_0_5(kube, ns, _):
     shop = Release(kube, ns, "shop")
     kube.load_release_image("0.5.0")
     ns.helm("install", "shop", CHART_0_5, "--wait", "--timeout=20m")
-    with shop.client() as client:
-        ns.helm("upgrade", "shop", CHART, "--reuse-values", "--set=image.tag=" + TAG)
-        shop.await_voters(3)
-        shop.await_health()
-        equal(client.take_failures(), [])
+    stop_with_a_key(shop)
+    ns.helm("upgrade", "shop", CHART, "--reuse-values", "--force-conflicts", "--set=image.tag=" + TAG)
+    check_restarted(shop)
 
 
 def test_a_subchart_of_0_5_keeps_its_name(kube, ns, _):

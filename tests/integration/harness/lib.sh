@@ -527,12 +527,3 @@ need_module() {
             skip_all "missing: the module $module of $PYTHON is not installed"
     done
 }
-
-# need_release VERSION PREFIX: builds that release unless it is installed there.
-need_release() {
-    local output
-    output=$("$lib_srcdir/tests/integration/upgrade/build_release.sh" "$1" "$2" 2>&1) && return 0
-    [ $? != 77 ] || skip_all "git's history lacks release $1"
-    tail -n 20 <<<"$output" | sed 's/^/# /'
-    give_up "release $1 is built"
-}

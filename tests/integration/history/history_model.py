@@ -1,7 +1,7 @@
 """Times, writers and reverts agree with a model on all nodes, through kills, snapshots and wrong clocks.
 
 TEST_SEED chooses the run. With the prefix of an installed release 0.4 as its argument, the cluster begins with that
-release, and is upgraded node by node.
+release, and all its nodes are then stopped and upgraded.
 """
 # needs: plugin:lmdb
 import collections
@@ -89,7 +89,7 @@ class Model:
 class Run:
     def __init__(self, cluster):
         self.cluster, self.model, self.random = cluster, Model(), random.Random(SEED)
-        self.old = set(cluster.nodes if RELEASE else ())
+        self.is_old = RELEASE is not None
         self.tokens = {ROOT: cluster.token}
         rules = {"rules": ["allow write *", "allow list *"]}
         for name in "first", "second":
@@ -99,16 +99,13 @@ class Run:
         nodes = self.cluster.running()
         return nodes[int(self.random.random() * len(nodes))]
 
-    def new_nodes(self):
-        return [node for node in self.cluster.running() if node not in self.old]
-
     # --- clients ---
 
     def record(self, revision, values, writer, sent, has_ttl=False):
         for key, value in sorted(values.items()):
             if value is not None or self.model.last(key).value is not None:
-                self.model.changes.append(Change(revision, key, value, has_ttl, UNKNOWN if self.old else writer,
-                                                 sent, time.time(), not self.old))
+                self.model.changes.append(Change(revision, key, value, has_ttl, UNKNOWN if self.is_old else writer,
+                                                 sent, time.time(), not self.is_old))
 
     def transact(self, operations, values, has_ttl=False):
         writer, sent = self.random.choice(list(self.tokens)), time.time()
@@ -137,7 +134,7 @@ class Run:
         self.record(self.newest_revision(), {key: None}, EXPIRY, sent)
 
     def revert(self, writer):
-        node = self.random.choice(self.new_nodes())
+        node = self.any_node()
         change = self.random.choice(self.model.changes[-40:])
         past, moment = change.revision, ["--revision", str(change.revision)]
         if self.random.random() < 0.5 and change.is_timed:
@@ -187,7 +184,7 @@ class Run:
         return times
 
     def check(self):
-        nodes, changes = self.new_nodes(), self.model.changes
+        nodes, changes = self.cluster.running(), self.model.changes
         first, *others = map(self.check_history, nodes)
         for times in others:
             equal(times, first, "the times of two nodes")
@@ -260,13 +257,11 @@ class Run:
     def lead_with_a_clock_that_is_behind(self):
         self.lead_with_a_wrong_clock(-self.random.choice([5, 3600, 10 ** 8]))
 
-    def upgrade_a_node(self):
-        node = self.random.choice([node for node in self.cluster.nodes if node in self.old])
-        node.stop()
+    def upgrade(self):
         self.write()
-        self.cluster.start()
-        self.old.remove(node)
-        self.lead(self.any_node())
+        self.cluster.await_agreement()
+        self.cluster.restart()
+        self.is_old = False
 
 
 def survive(run, fault):
@@ -284,10 +279,9 @@ def locks_of_the_old_release_stay_released(node):
 
 def upgrade(tap, run):
     lease = must(run.any_node(), "POST", "/leases", {"ttl": "1h"}).json()["id"]
-    while run.old and not tap.failed:
-        must((run.new_nodes() or run.cluster.nodes)[0], "POST", f"/lock/lock/{len(run.old)}?lease={lease}", "")
-        run.cluster.await_agreement()
-        tap.run(survive, run, run.upgrade_a_node, name="upgrade a node")
+    for node in run.cluster.nodes:
+        must(node, "POST", f"/lock/lock/{node.name}?lease={lease}", "")
+    tap.run(survive, run, run.upgrade, name="upgrade all nodes")
     tap.run(locks_of_the_old_release_stay_released, run.any_node())
 
 

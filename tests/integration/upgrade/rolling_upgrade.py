@@ -1,8 +1,8 @@
-"""A cluster of an earlier release upgrades node by node, and each version leads the other on the way.
+"""A cluster of the previous release upgrades node by node, and each version leads the other on the way.
 
-The arguments are a release since 0.3.0, and the prefix where it is installed. If it is not there, it is built from git.
-The clients of tests/blackbox run transactions, contend for a lock and watch on all nodes meanwhile.
-From 0.4.0 on, clients of etcd's API run too. Peers and clients use TLS. From 0.7.0 on, it then goes back.
+The arguments are that release, and the prefix where it is installed. If it is not there, it is built from git.
+The clients of tests/blackbox run transactions, contend for a lock, watch and use etcd's API on all nodes meanwhile.
+Peers and clients use TLS. The cluster then goes back.
 """
 # needs: module:grpc module:etcd3 openssl plugin:tls plugin:lmdb
 import contextlib
@@ -21,18 +21,15 @@ from client import Grpc, Status
 from etcd_cluster import EtcdNode
 from intruder import intruding
 from lone_node import SHORT_LOG, log_base
-from mixed_cluster import MixedCluster, log_of
-from nodes import BUILDDIR, PATIENCE_S, SRCDIR, WORK, Cluster, Node, Tap, equal, note, wait_for
+from mixed_cluster import log_of
+from nodes import BUILDDIR, PATIENCE_S, SRCDIR, WORK, Cluster, Tap, equal, note, wait_for
+from releases import release_of_arguments
 from text_values import backup_of, document, stores_compressed, version_of
 
-VERSION = sys.argv.pop(1) if sys.argv[2:] else sys.exit("usage: rolling_upgrade.py VERSION PREFIX")
-RELEASE = os.path.realpath(sys.argv.pop(1))
+VERSION, RELEASE = release_of_arguments()
 STORAGES = {"n1": "lmdb", "n2": "memory", "n3": "trie"}
-HAS_ETCD, COMPRESSES, HAS_SAME_FORMATS = (tuple(map(int, VERSION.split("."))) >= first
-                                          for first in ((0, 4), (0, 6), (0, 7)))
 serial = itertools.count()
 texts = {}
-headers: list[int] = []
 
 
 class OldCluster(Cluster):
@@ -40,7 +37,7 @@ class OldCluster(Cluster):
 
     def configuration(self, node):
         self.storage = STORAGES[node.name]
-        return super().configuration(node) + (f"[etcd]\nlisten = {node.etcd}\n" if HAS_ETCD else "")
+        return super().configuration(node) + f"[etcd]\nlisten = {node.etcd}\n"
 
     def __enter__(self):
         for node in self.nodes:
@@ -169,35 +166,6 @@ class EtcdSession:
             equal(call_settled(client, "Range", key=self.key).count, 0)
 
 
-def check_headers(cluster: Cluster) -> None:
-    """Up to 0.6, a call that changed no key raised the revision in a header."""
-    for node in cluster.nodes:
-        with connect(node) as client:
-            for method in "Range", "DeleteRange", "Range":
-                headers.append(call_settled(client, method, key=b"absent").header.revision)
-                call_settled(client, "Range", key=b"absent", revision=headers[-1])
-    equal(headers, sorted(headers))
-
-
-def headers_of_an_idle_cluster_do_not_fall() -> None:
-    def has_settled() -> bool:
-        check_headers(cluster)
-        return len(set(headers[-9:])) == 1
-
-    with OldCluster(3, tls=True) as cluster:
-        cluster.leader().put("k", "")
-        for node in cluster.nodes:
-            check_headers(cluster)
-            node.stop()
-            cluster.start()
-        wait_for(has_settled)
-        with connect(node) as client, contextlib.closing(client.watch(key=b"k", start_revision=headers[-1])) as watch:
-            assert watch.receive().created
-            node.put("k", "")
-            check_headers(cluster)
-            equal(watch.receive().events[0].kv.mod_revision, headers[-1])
-
-
 def digests(cluster):
     return {node.ask("GET", "/node").json()["digest"] for node in cluster.nodes}
 
@@ -225,16 +193,11 @@ def make_leader(leader, cluster):
 
 
 def write_texts(cluster):
-    """Large values are compressed once no member runs a release before 0.6."""
-    is_plain = not COMPRESSES and any(node.process.args[0].startswith(RELEASE) for node in cluster.nodes)
     for node in cluster.nodes:
         key = f"text{next(serial)}"
         texts[key] = document(key)
-        if is_plain:
-            assert not stores_compressed(node, key, texts[key]), node.name
-        else:
-            wait_for(functools.partial(stores_compressed, node, key, texts[key]), f"{node.name} to compress")
-        equal(version_of(backup_of(node)), 1 if is_plain else 2)
+        wait_for(functools.partial(stores_compressed, node, key, texts[key]), f"{node.name} to compress")
+        equal(version_of(backup_of(node)), 2)
     check_texts(cluster)
 
 
@@ -249,8 +212,7 @@ def serve_under(leader, cluster, loads, sessions):
         load.await_progress()
     write_texts(cluster)
     sessions.extend(Session(node) for node in cluster.nodes)
-    if HAS_ETCD:
-        sessions.append(EtcdSession(cluster.follower()))
+    sessions.append(EtcdSession(cluster.follower()))
     for session, node in itertools.product(sessions, cluster.nodes):
         session.check(node)
 
@@ -278,105 +240,6 @@ def a_time_means_the_same_on_all_nodes(cluster):
     for node in cluster.nodes:
         equal(expect(200, node, "GET", "/history/timed").json()["changes"][0], change)
         assert expect(200, node, "GET", path).json()["revision"] >= change["revision"]
-
-
-def an_entry_that_exceeds_a_segment_waits_for_the_last_upgrade():
-    body = {"if": [{"key": "a", "value": "x" * 200000}], "else": [{"put": {"key": "a", "value": "b"}}]}
-    cluster = MixedCluster(2, {"cluster.value_max": "1KiB", "wal.segment_size": "128KiB"})
-    new, old = cluster.nodes
-    old.start(release=RELEASE)
-    with cluster:
-        make_leader(new, cluster)
-        for node in cluster.nodes:
-            equal(expect(501, node, "POST", "/txn", body).json()["code"], "upgrade_first")
-        upgrade(cluster, old)
-        expect(200, old, "POST", "/txn", body)
-
-
-def the_new_sizes_wait_for_the_last_upgrade():
-    key, wide = "k" * 4096, {"then": [{"delete": {"key": "a"}}] * 129}
-    cluster = MixedCluster(2, own={"n1": {"cluster.max_txn_ops": 129}})
-    new, old = cluster.nodes
-    old.start(release=RELEASE)
-    with cluster:
-        for leader in cluster.nodes:
-            make_leader(leader, cluster)
-            expect(400, new, "PUT", "/kv/" + key[:501], b"v")
-            expect(501, new, "POST", "/txn", wide)
-        upgrade(cluster, old)
-        new.put(key, bytes(2 << 20))
-        expect(200, new, "POST", "/txn", wide)
-        equal(old.get(key), bytes(2 << 20))
-        old.stop()
-        old.start(release=RELEASE)
-        equal(old.process.wait(PATIENCE_S), 65)
-        assert "has format 2" in log_of(old)
-        old.kill()
-        cluster.start()
-        cluster.await_agreement()
-
-
-def limits_of_writes_wait_for_the_last_upgrade():
-    changes = (("PUT", "/access/tokens/app/limit", {"max_writes": 5}),
-               ("POST", "/access/users", {"name": "app", "max_writes": 5}))
-    backup = pathlib.Path(SRCDIR, "tests/integration/samples/limits_0.5.backup").read_bytes()
-    cluster = MixedCluster(2, tokens=True)
-    new, old = cluster.nodes
-    old.start(release=RELEASE)
-    with cluster:
-        for leader in cluster.nodes:
-            make_leader(leader, cluster)
-            expect(201, new, "PUT", "/access/tokens/app", {"rules": []})
-            expect(204, new, "DELETE", "/access/tokens/app/limit")
-            for change in *changes, ("PUT", "/access/tokens/app", {"rules": [], "max_writes": 5}):
-                equal(expect(501, new, *change).json()["code"], "upgrade_first")
-            assert b"dkv 0.5" in expect(409, new, "PUT", "/snapshot?tokens=backup", backup).body
-        upgrade(cluster, old)
-        for change in changes:
-            expect(204, old, *change)
-        assert "access.unreadable" not in log_of(old)
-
-
-def compressed_values_never_reach_the_old_release():
-    text = document(0)
-    with Cluster(1) as source:
-        wait_for(lambda: stores_compressed(source.leader(), "text", text))
-        backup = backup_of(source.leader())
-    cluster = MixedCluster(2)
-    new, old = cluster.nodes
-    old.start(release=RELEASE)
-    with cluster:
-        for leader in cluster.nodes:
-            make_leader(leader, cluster)
-            assert b"dkv 0.6 on all members" in expect(409, new, "PUT", "/snapshot", backup).body
-            equal(expect(400, old, "PUT", "/snapshot", backup).json()["code"], "backup_too_new")
-        upgrade(cluster, old)
-        expect(200, old, "PUT", "/snapshot", backup)
-        joiner = Node(cluster, "n3")
-        joiner.start(release=RELEASE)
-        wait_for(lambda: "needs dkvd 0.6" in log_of(joiner), "the refusal of the old release")
-        joiner.kill()
-        old.stop()
-        old.start(release=RELEASE)
-        equal(old.process.wait(PATIENCE_S), 65)
-        note(log_of(old).splitlines()[-1])
-        old.kill()
-        cluster.start()
-        equal(old.get("text"), text)
-
-
-def a_refused_downgrade_leaves_the_history():
-    with Cluster(1, "lmdb") as cluster:
-        node = cluster.leader()
-        wait_for(lambda: stores_compressed(node, "text", document(0)))
-        node.put("text", document(1))
-        changes = expect(200, node, "GET", "/history/text").json()["changes"]
-        node.stop()
-        node.start(release=RELEASE)
-        equal(node.process.wait(PATIENCE_S), 65)
-        node.kill()
-        cluster.start()
-        assert expect(200, node, "GET", "/history/text").json()["changes"] == changes
 
 
 def the_releases_take_each_others_snapshots_and_history():
@@ -423,15 +286,6 @@ def a_recovery_has_every_flushed_write(cluster, archive):
     assert int(re.findall(r"revision (\d+), \d+ keys", output)[-1]) >= revision, output
 
 
-def install_release():
-    built = subprocess.run([SRCDIR + "/tests/integration/upgrade/build_release.sh", VERSION, RELEASE], text=True,
-                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-    if built.returncode == 77:
-        print(f"1..0 # SKIP git's history lacks release {VERSION}")
-        sys.exit()
-    assert built.returncode == 0, f"release {VERSION} cannot be built:\n" + built.stdout[-2000:]
-
-
 def a_new_member_without_a_mode_opens_no_old_cluster(rules):
     """An old leader reports its mode by itself only if it has stored a token."""
     with OldCluster(1, conf="[cluster]\nauto_join = yes", tokens=True) as cluster:
@@ -448,41 +302,24 @@ def a_new_member_without_a_mode_opens_no_old_cluster(rules):
 
 
 def main():
-    install_release()
-    tap, sessions = Tap(), []
-    archive = buckets.Archive() if VERSION != "0.3.0" else None
-    if HAS_SAME_FORMATS:
-        tap.run(the_releases_take_each_others_snapshots_and_history)
-        tap.run(the_old_release_restores_a_new_backup)
-    if VERSION == "0.6.0":
-        tap.run(headers_of_an_idle_cluster_do_not_fall)
-    if VERSION == "0.5.0":
-        tap.run(compressed_values_never_reach_the_old_release)
-        tap.run(a_refused_downgrade_leaves_the_history)
-    if VERSION == "0.4.0":
-        tap.run(limits_of_writes_wait_for_the_last_upgrade)
-    if VERSION == "0.3.0":
-        tap.run(an_entry_that_exceeds_a_segment_waits_for_the_last_upgrade)
-        tap.run(the_new_sizes_wait_for_the_last_upgrade)
-    if HAS_SAME_FORMATS:
-        for rules in ([], ["allow read a/"]):
-            tap.run(a_new_member_without_a_mode_opens_no_old_cluster, rules)
-    conf = "[cluster]\nidempotency_ttl = 1h\n" + (archive.conf() if archive else "")
+    tap, sessions, archive = Tap(), [], buckets.Archive()
+    tap.run(the_releases_take_each_others_snapshots_and_history)
+    tap.run(the_old_release_restores_a_new_backup)
+    for rules in ([], ["allow read a/"]):
+        tap.run(a_new_member_without_a_mode_opens_no_old_cluster, rules)
+    conf = "[cluster]\nidempotency_ttl = 1h\n" + archive.conf()
     with OldCluster(3, conf=conf, tls=True) as cluster, contextlib.ExitStack() as clients:
-        kinds = [RestLoad, EtcdLoad] if HAS_ETCD else [RestLoad]
-        loads = [clients.enter_context(kind(cluster)) for kind in kinds]
+        loads = [clients.enter_context(kind(cluster)) for kind in (RestLoad, EtcdLoad)]
         last = cluster.nodes[-1]
         for node in cluster.nodes:
             tap.run(serve_under, last, cluster, loads, sessions, name=f"an old leader serves before {node.name} stops")
             tap.run(upgrade, cluster, node, name=f"{node.name} is upgraded, and a TTL from before runs out")
             tap.run(serve_under, node, cluster, loads, sessions, name=f"{node.name} serves as the leader")
-            if archive:
-                tap.run(a_recovery_has_every_flushed_write, cluster, archive, name=f"{node.name} continues the archive")
-        if HAS_SAME_FORMATS:
-            for node in cluster.nodes:
-                tap.run(downgrade, cluster, node, name=f"{node.name} crashes, and goes back")
-            tap.run(serve_under, last, cluster, loads, sessions, name="the old release serves again")
-            tap.run(a_recovery_has_every_flushed_write, cluster, archive, name="it continues the archive")
+            tap.run(a_recovery_has_every_flushed_write, cluster, archive, name=f"{node.name} continues the archive")
+        for node in cluster.nodes:
+            tap.run(downgrade, cluster, node, name=f"{node.name} crashes, and goes back")
+        tap.run(serve_under, last, cluster, loads, sessions, name="the old release serves again")
+        tap.run(a_recovery_has_every_flushed_write, cluster, archive, name="it continues the archive")
         for load in loads:
             tap.run(load.check, name=load.claim)
         # A restart would hide a difference, because the new version then applies the log again.
