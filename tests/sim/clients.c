@@ -12,6 +12,7 @@
 #include "clusters.h"
 #include "kv/command.h"
 #include "kv/value.h"
+#include "kv/versions.h"
 #include "model.h"
 
 enum { PATIENCE_US = 500000, RETRY_US = 30000, PUT_BYTES = 8 };
@@ -29,8 +30,8 @@ struct operation {
     struct txn_request txn;    /* if it has a number, the command does not count */
     uint64_t put, value_len, asked_us;
     uint64_t txn_hash, txn_asked_us;
-    bool was_upgraded; /* the clock had ticked before it was asked */
-    raft_index since;  /* everything up to here was applied somewhere before it was asked */
+    bool is_in_use;   /* The cluster had applied a command of its version before it was asked. */
+    raft_index since; /* everything up to here was applied somewhere before it was asked */
 };
 
 struct client {
@@ -211,7 +212,7 @@ static void check_txn(struct operation *o)
         ledger_claim_result(w, o->node, o->txn_hash, o->since, &o->write.result);
 }
 
-/* A cluster that has applied a command of version 3 always accepts them. */
+/* A cluster that has applied a command of some version always accepts such commands. */
 static void check_refusal(struct operation *o)
 {
     struct world *w = o->world;
@@ -221,8 +222,8 @@ static void check_refusal(struct operation *o)
         ledger_refuse(w, o->node, o->put);
     if (o->head.status == DKV_EINVAL)
         world_fail(w, o->node, "L-5: a valid command is refused as invalid");
-    if (o->head.status == DKV_ENOTSUP && o->was_upgraded)
-        world_fail(w, o->node, "L-5: a command of version 3 is refused after the upgrade");
+    if (o->head.status == DKV_ENOTSUP && o->is_in_use)
+        world_fail(w, o->node, "L-5: a command is refused although its version is in use");
 }
 
 static void check_answer(struct operation *o)
@@ -253,7 +254,7 @@ static void check_answer(struct operation *o)
     }
 }
 
-/* A client of a transaction may miss its answer.  One that must wait for an upgrade, or for leases to
+/* A client of a transaction may miss its answer.  One that must wait for a member's hello, or for leases to
  * end, does something else meanwhile. */
 static bool is_tried_again(const struct operation *o)
 {
@@ -339,12 +340,14 @@ static void encode_txn(struct operation *o)
 {
     o->head.kind = o->txn.is_renewal ? REQUEST_RENEW : REQUEST_WRITE;
     o->txn_asked_us = model_now_us(o->world);
-    o->was_upgraded = o->world->model->clock_ms != 0;
+    o->is_in_use = o->world->model->clock_ms != 0;
     if (o->txn.is_renewal) {
         o->renewal.lease = o->txn.lease;
         return;
     }
     o->write.command = txn_encode(&o->txn);
+    if (kv_command_version(o->write.command->bytes, o->write.command->len) == KV_SINCE_NUMBERS)
+        o->is_in_use = o->world->model->has_added;
     o->txn_hash = ledger_request_hash(&(struct raft_entry){
         .type = RAFT_ENTRY_DATA, .data = o->write.command->bytes, .len = o->write.command->len});
 }

@@ -343,6 +343,8 @@ void ledger_apply(struct world *w, struct node *n, const struct kv_batch *batch)
         if (r->term != e->term || r->hash != ledger_hash(e))
             world_fail(w, n->number, "I-5: applies something else as entry %llu than others",
                        (unsigned long long)e->index);
+        if (world_checks(w, CHECK_CONTENT))
+            model_check_sum(n, e->index, &r->result, result);
         if (world_checks(w, CHECK_CONTENT) &&
             (r->result.outcome != result->outcome || r->result.revision != result->revision))
             world_fail(
@@ -429,6 +431,9 @@ void ledger_claim_result(struct world *w, uint32_t node, uint64_t hash, raft_ind
 
         if (r->request_hash == hash && !r->is_claimed && r->result.outcome == result->outcome &&
             r->result.revision == result->revision) {
+            if (kv_result_has_number(result) && r->result.number != result->number)
+                world_fail(w, node, "N-1: a client hears another sum than entry %llu has",
+                           (unsigned long long)index);
             r->is_claimed = true;
             return;
         }

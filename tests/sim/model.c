@@ -233,6 +233,10 @@ static void commit(struct step *s, const struct model_run *run)
         end_lease(s, run->revoked);
     for (uint32_t i = 0; i < MODEL_KEYS; i++)
         end_if_empty(s, run->before->keys[i].lease);
+    if (run->grant != NULL)
+        end_if_empty(s, run->grant->lease);
+    s->world->model->has_added |= run->has_added;
+    s->world->totals.adds += run->has_added;
 }
 
 static struct kv_result apply_txn(struct step *s, const struct kv_txn *txn)
@@ -248,13 +252,15 @@ static struct kv_result apply_txn(struct step *s, const struct kv_txn *txn)
         return (struct kv_result){.outcome = KV_OUTCOME_KEY_REUSED, .revision = s->after.revision};
     if (of->receipt.exists) {
         s->world->totals.replays++;
-        return (struct kv_result){.outcome = of->result.outcome | KV_RESULT_REPLAYED,
-                                  .revision = of->result.revision};
+        result = of->result;
+        result.outcome |= KV_RESULT_REPLAYED;
+        return result;
     }
     result = model_run_txn(&run);
     if (kv_result_outcome(&result) < KV_OUTCOME_REQUIRE)
         commit(s, &run);
-    if (number != 0 && kv_result_outcome(&result) <= KV_OUTCOME_REQUIRE) {
+    if (number != 0 &&
+        (kv_result_outcome(&result) <= KV_OUTCOME_REQUIRE || kv_result_has_member(&result))) {
         begin_timer(s, &of->receipt, number, txn->receipt_ttl_ms);
         of->receipt_request = txn->receipt_request[0];
         of->result = result;

@@ -1,5 +1,5 @@
 /* What the log must make of transactions, leases and receipts, worked out without the state machine.
- * It has keys of its own, "t0" to "t5", whose values have one byte.
+ * It has keys of its own, "t0" to "t5", whose values have one byte, so that adds stay within 0 to 9.
  *
  * Each request has a number.  It is also the id of the lease that the request grants, and the name
  * of its receipt. */
@@ -52,6 +52,7 @@ struct model {
     size_t versions_count, versions_max;
     uint64_t clock_ms, compacted, leases, receipts;
     uint64_t ticked_us; /* the world's time of the last TICK */
+    bool has_added;
 };
 
 /* model.c */
@@ -79,6 +80,9 @@ struct model_run {
     struct model_version after;
     const struct kv_txn_op *grant; /* clients put at most one of each into a transaction */
     uint64_t revoked;
+    uint32_t member; /* the outermost operation that runs, counted as by kv_result_member */
+    bool has_added;
+    int64_t sum;
 };
 struct kv_result model_run_txn(struct model_run *run);
 
@@ -88,6 +92,9 @@ void model_check_key(struct node *n, const char *what, uint32_t key, uint64_t re
 /* False if the node's storage lacks the key.  The record is borrowed until the storage changes. */
 bool model_read_stored(struct node *n, uint32_t key, struct kv_record *record_out);
 void model_check_node(struct node *n, const struct kv_state *state);
+/* `wanted` is the model's result of an entry. */
+void model_check_sum(struct node *n, raft_index index, const struct kv_result *wanted,
+                     const struct kv_result *result);
 void model_check_end(struct world *w); /* long after the last request */
 
 /* window.c */

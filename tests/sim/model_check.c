@@ -58,6 +58,17 @@ void model_check_node(struct node *n, const struct kv_state *state)
                    U(m->receipts));
 }
 
+void model_check_sum(struct node *n, raft_index index, const struct kv_result *wanted,
+                     const struct kv_result *result)
+{
+    if (kv_result_outcome(wanted) == KV_OUTCOME_OUT_OF_BOUNDS && kv_result_has_number(result))
+        world_fail(n->world, n->number, "N-2: an add of entry %llu has passed its bound", U(index));
+    if (kv_result_has_number(wanted) && kv_result_has_number(result) &&
+        wanted->number != result->number)
+        world_fail(n->world, n->number, "N-1: the sum of entry %llu is %lld, not %lld", U(index),
+                   (long long)result->number, (long long)wanted->number);
+}
+
 void model_check_end(struct world *w)
 {
     enum { IDLE_US = 30 * 1000 * 1000 };

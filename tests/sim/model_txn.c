@@ -25,6 +25,16 @@ static bool is_in(const struct kv_range *range, uint32_t key)
     return compare(range->key, name) == 0;
 }
 
+static bool relates(uint64_t left, enum kv_relation relation, uint64_t right)
+{
+    const bool results[] = {[KV_EQUAL] = left == right,
+                            [KV_NOT_EQUAL] = left != right,
+                            [KV_LESS] = (left < right),
+                            [KV_GREATER] = (left > right)};
+
+    return results[relation];
+}
+
 static bool holds_for(const struct kv_condition *c, const struct model_key *key)
 {
     const uint64_t numbers[] = {
@@ -32,14 +42,9 @@ static bool holds_for(const struct kv_condition *c, const struct model_key *key)
         [KV_TARGET_CREATED] = key->created,      [KV_TARGET_REVISION] = key->revision,
         [KV_TARGET_LEASE] = key->lease,          [KV_TARGET_VALUE] = key->value};
     bool is_value = c->target == KV_TARGET_VALUE;
-    uint64_t left = numbers[c->target];
     uint64_t right = is_value ? *(const uint8_t *)c->value.data : c->number;
-    const bool results[] = {[KV_EQUAL] = left == right,
-                            [KV_NOT_EQUAL] = left != right,
-                            [KV_LESS] = (left < right),
-                            [KV_GREATER] = (left > right)};
 
-    return results[c->relation] && (!is_value || key->revision != 0);
+    return relates(numbers[c->target], c->relation, right) && (!is_value || key->revision != 0);
 }
 
 static bool holds(const struct kv_condition *c, const struct model_version *version)
@@ -83,33 +88,75 @@ static unsigned use_lease(const struct model_run *run, uint64_t id)
     return compare(caller, (struct dkv_slice){&of->owner, 1}) == 0 ? 0 : KV_OUTCOME_NOT_OWNER;
 }
 
-static uint32_t key_of(const struct kv_txn_op *op)
+static uint32_t key_of(const struct kv_range *range)
 {
-    return (uint32_t)(((const char *)op->range.key.data)[1] - '0');
+    return (uint32_t)(((const char *)range->key.data)[1] - '0');
+}
+
+/* Begins the next version of a key. */
+static void store(struct model_run *run, const struct kv_txn_op *op, struct model_key *key)
+{
+    if (key->revision == 0)
+        *key = (struct model_key){.created = run->after.revision,
+                                  .lease = op->lease,
+                                  .is_lock = op->lease != 0 && kv_txn_takes_lock(run->txn)};
+    key->revision = run->after.revision;
+    key->changes++;
 }
 
 static unsigned put(struct model_run *run, const struct kv_txn_op *op)
 {
-    struct model_key *key = &run->after.keys[key_of(op)];
+    struct model_key *key = &run->after.keys[key_of(&op->range)];
     unsigned refusal = op->lease == 0 ? 0 : use_lease(run, op->lease);
 
     if (refusal != 0)
         return refusal;
     if (key->revision == 0 && (op->flags & (KV_PUT_IGNORE_VALUE | KV_PUT_IGNORE_LEASE)) != 0)
         return KV_OUTCOME_NO_KEY;
-    if (key->revision == 0) {
-        key->created = run->after.revision;
-        key->is_lock = op->lease != 0 && kv_txn_takes_lock(run->txn);
-    } else if ((op->flags & KV_PUT_IGNORE_LEASE) == 0 && op->lease != key->lease) {
-        key->is_lock = false;
-    }
-    key->revision = run->after.revision;
-    key->changes++;
+    store(run, op, key);
     if ((op->flags & KV_PUT_IGNORE_VALUE) == 0)
         key->value = *(const uint8_t *)op->value.data;
-    if ((op->flags & KV_PUT_IGNORE_LEASE) == 0)
+    if ((op->flags & KV_PUT_IGNORE_LEASE) == 0 && op->lease != key->lease) {
         key->lease = op->lease;
+        key->is_lock = false;
+    }
     return 0;
+}
+
+static bool read_number(const struct model_key *key, int64_t *number_out)
+{
+    *number_out = key->revision == 0 ? 0 : key->value - '0';
+    return *number_out >= 0 && *number_out <= 9;
+}
+
+static unsigned add(struct model_run *run, const struct kv_txn_op *op)
+{
+    struct model_key *key = &run->after.keys[key_of(&op->range)];
+    unsigned refusal = op->lease == 0 || key->revision != 0 ? 0 : use_lease(run, op->lease);
+
+    if (refusal != 0)
+        return refusal;
+    if (!read_number(key, &run->sum))
+        return KV_OUTCOME_NOT_A_NUMBER;
+    run->sum += op->addition.by;
+    if (run->sum < op->addition.min || run->sum > op->addition.max)
+        return KV_OUTCOME_OUT_OF_BOUNDS;
+    store(run, op, key);
+    key->value = (uint8_t)('0' + run->sum);
+    run->has_added = true;
+    return 0;
+}
+
+/* Clients compare numbers only here, and only of one key. */
+static unsigned require(const struct model_run *run, const struct kv_condition *c)
+{
+    int64_t number;
+
+    if (c->target != KV_TARGET_NUMBER)
+        return holds(c, &run->after) ? 0 : KV_OUTCOME_REQUIRE;
+    if (!read_number(&run->after.keys[key_of(&c->range)], &number))
+        return KV_OUTCOME_NOT_A_NUMBER;
+    return relates((uint64_t)number, c->relation, c->number) ? 0 : KV_OUTCOME_REQUIRE;
 }
 
 static unsigned delete_keys(struct model_run *run, const struct kv_txn_op *op)
@@ -143,11 +190,11 @@ static unsigned run_op(struct model_run *run, const struct kv_txn_op *op)
         run->grant = op;
         return run->model->requests[op->lease].lease.exists ? KV_OUTCOME_LEASE_EXISTS : 0;
     case KV_TXN_REQUIRE:
-        return holds(op->condition, &run->after) ? 0 : KV_OUTCOME_REQUIRE;
+        return require(run, op->condition);
     case KV_TXN_INNER:
         return run_block(run, op->inner);
-    default:
-        break;
+    case KV_TXN_ADD:
+        return add(run, op);
     }
     return 0;
 }
@@ -157,8 +204,12 @@ static unsigned run_block(struct model_run *run, const struct kv_txn_block *bloc
     bool is_then = all_hold(run, block);
     unsigned refusal = 0;
 
-    for (size_t i = 0; i < (is_then ? block->then_count : block->else_count) && refusal == 0; i++)
+    for (size_t i = 0; i < (is_then ? block->then_count : block->else_count) && refusal == 0; i++) {
+        if (block == &run->txn->block)
+            run->member =
+                (uint32_t)(block->condition_count + (is_then ? 0 : block->then_count) + i);
         refusal = run_op(run, is_then ? &block->then_ops[i] : &block->else_ops[i]);
+    }
     return refusal;
 }
 
@@ -166,11 +217,11 @@ static struct kv_result plain_result(const struct model_run *run, bool is_then)
 {
     const struct kv_txn_block *block = &run->txn->block;
     const struct kv_txn_op *op = &block->then_ops[block->then_count - 1];
-    uint64_t had = run->before->keys[key_of(op)].revision;
+    uint64_t had = run->before->keys[key_of(&op->range)].revision;
 
     if (!is_then)
         return (struct kv_result){.outcome = KV_OUTCOME_CONDITION, .revision = had};
-    if (op->kind == KV_TXN_PUT)
+    if (op->kind != KV_TXN_DELETE)
         return (struct kv_result){.outcome = had == 0 ? KV_OUTCOME_CREATED : KV_OUTCOME_REPLACED,
                                   .revision = run->after.revision};
     return had == 0
@@ -178,19 +229,32 @@ static struct kv_result plain_result(const struct model_run *run, bool is_then)
                : (struct kv_result){.outcome = KV_OUTCOME_DELETED, .revision = run->after.revision};
 }
 
-struct kv_result model_run_txn(struct model_run *run)
+static struct kv_result block_result(const struct model_run *run, bool is_then)
 {
-    bool is_then = all_hold(run, &run->txn->block);
-    uint32_t outcome = run_block(run, &run->txn->block);
+    uint32_t outcome = is_then ? KV_OUTCOME_SUCCEEDED : KV_OUTCOME_ELSE;
 
-    if (outcome != 0)
-        return (struct kv_result){.outcome = outcome, .revision = run->after.revision};
-    if ((run->txn->flags & KV_TXN_PLAIN) != 0)
-        return plain_result(run, is_then);
-    outcome = is_then ? KV_OUTCOME_SUCCEEDED : KV_OUTCOME_ELSE;
     for (uint32_t i = 0; i < MODEL_KEYS; i++) {
         if (run->before->keys[i].revision != 0 && run->after.keys[i].revision == 0)
             outcome += 1u << KV_RESULT_DELETED_SHIFT;
     }
     return (struct kv_result){.outcome = outcome, .revision = run->after.revision};
+}
+
+struct kv_result model_run_txn(struct model_run *run)
+{
+    bool is_then = all_hold(run, &run->txn->block);
+    struct kv_result result = {.outcome = run_block(run, &run->txn->block),
+                               .revision = run->after.revision};
+
+    if (kv_result_has_member(&result))
+        result.outcome |= run->member << KV_RESULT_MEMBER_SHIFT;
+    if (result.outcome != 0)
+        return result;
+    result = (run->txn->flags & KV_TXN_PLAIN) != 0 ? plain_result(run, is_then)
+                                                   : block_result(run, is_then);
+    if (run->has_added) {
+        result.outcome |= KV_RESULT_HAS_NUMBER;
+        result.number = run->sum;
+    }
+    return result;
 }

@@ -42,12 +42,12 @@ void run_here(const struct plan *plan, bool is_verbose)
            " elections %" PRIu64 " changes %" PRIu64 " faults %" PRIu64 " cpu %.6f unknown %" PRIu64
            " refused %" PRIu64 " starts %" PRIu64 " snapshots %" PRIu64 " renewals %" PRIu64
            " expired %" PRIu64 " replays %" PRIu64 " watched %" PRIu64 " past %" PRIu64
-           " restores %" PRIu64 " file_reads %" PRIu64 "\n",
+           " restores %" PRIu64 " file_reads %" PRIu64 " adds %" PRIu64 "\n",
            w->trace, w->events, w->totals.writes, w->totals.reads, w->totals.elections,
            w->totals.changes, w->totals.faults, cpu_s() - began, w->totals.unknown,
            w->totals.refused, w->totals.starts, w->totals.snapshots, w->totals.renewals,
            w->totals.expired, w->totals.replays, w->totals.watched, w->totals.past_reads,
-           w->totals.restores, w->totals.file_reads);
+           w->totals.restores, w->totals.file_reads, w->totals.adds);
     for (int i = 0; i < JUDGED_COUNT && w->actors != NULL; i++)
         printf("judged: %s %" PRIu64 "\n", judged_name(i), w->judged[i]);
     world_close(w);

@@ -72,7 +72,7 @@ static struct dkv_slice any_key(struct builder *b)
 
 static struct dkv_slice any_value(struct builder *b)
 {
-    return (struct dkv_slice){&"abc"[below(b, 3)], 1};
+    return (struct dkv_slice){&"a37"[below(b, 3)], 1};
 }
 
 static uint64_t any_ttl_ms(struct builder *b)
@@ -97,7 +97,7 @@ static struct kv_range any_range(struct builder *b)
     return range;
 }
 
-static const struct kv_condition *add_condition(struct builder *b)
+static struct kv_condition *add_condition(struct builder *b)
 {
     struct kv_condition *c = &b->conditions[b->conditions_count++];
 
@@ -127,6 +127,38 @@ static struct kv_txn_op any_put(struct builder *b)
     return op;
 }
 
+/* The bounds keep a sum to one digit. */
+static struct kv_addition any_addition(struct builder *b)
+{
+    struct kv_addition addition = {.by = (int64_t)below(b, 8) - 3};
+
+    addition.min = below(b, 2);
+    addition.max = 9 - below(b, 3);
+    return addition;
+}
+
+static struct kv_txn_op any_add(struct builder *b)
+{
+    struct kv_txn_op op = {.kind = KV_TXN_ADD, .range.key = any_key(b)};
+
+    op.addition = any_addition(b);
+    if (below(b, 4) == 0)
+        op.lease = b->has_grant ? b->request->number : b->request->lease;
+    return op;
+}
+
+static struct kv_txn_op any_require(struct builder *b)
+{
+    struct kv_condition *c = add_condition(b);
+
+    if (below(b, 3) == 0) {
+        *c = (struct kv_condition){
+            .target = KV_TARGET_NUMBER, .relation = c->relation, .range.key = any_key(b)};
+        c->number = below(b, 10);
+    }
+    return (struct kv_txn_op){.kind = KV_TXN_REQUIRE, .condition = c};
+}
+
 static void fill_block(struct builder *b, struct kv_txn_block *block);
 
 static struct kv_txn_op any_op(struct builder *b)
@@ -148,11 +180,11 @@ static struct kv_txn_op any_op(struct builder *b)
         return (struct kv_txn_op){.kind = KV_TXN_INNER, .inner = &b->inner};
     }
     if (dice == 5)
-        return (struct kv_txn_op){.kind = KV_TXN_REQUIRE, .condition = add_condition(b)};
+        return any_require(b);
     if (dice >= 6 && dice <= 8)
         return (struct kv_txn_op){.kind = dice == 6 ? KV_TXN_GET : KV_TXN_DELETE,
                                   .range = any_range(b)};
-    return any_put(b);
+    return dice <= 10 ? any_add(b) : any_put(b);
 }
 
 static const struct kv_txn_op *add_ops(struct builder *b, size_t count)
@@ -210,13 +242,18 @@ static void fill_plain(struct builder *b, struct kv_plain_txn *plain)
 {
     struct kv_command command = any_plain_write(b);
     uint32_t dice = command.op == KV_OP_PUT ? below(b, 3) : 0;
+    bool is_add = command.op == KV_OP_PUT && below(b, 2) == 0;
 
+    if (is_add)
+        command.value.len = 0;
     if (below(b, 4) == 0)
         command.flags = below(b, 2) == 0 ? KV_IF_ABSENT : KV_IF_EXISTS;
     if (dice == 2)
         kv_txn_from_command(&command, b->request->number, any_ttl_ms(b), plain);
     else
         kv_txn_from_command(&command, dice == 1 ? b->request->lease : 0, 0, plain);
+    if (is_add)
+        kv_plain_txn_make_add(plain, any_addition(b));
 }
 
 static struct blob *encode(const struct kv_txn *txn)

@@ -190,7 +190,7 @@ struct world {
     bool members_are_watched; /* the operator looks at them from time to time */
     struct {
         uint64_t faults, changes, elections, starts, snapshots, writes, reads, unknown, refused;
-        uint64_t renewals, expired, replays, watched, past_reads, file_reads, restores;
+        uint64_t renewals, expired, replays, adds, watched, past_reads, file_reads, restores;
     } totals;
     uint64_t judged[JUDGED_COUNT];
 };
