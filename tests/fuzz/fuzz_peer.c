@@ -80,6 +80,20 @@ static void read_answer(const uint8_t *data, size_t size)
         dkv_assert(strlen(answer.why) < NET_WHY_MAX);
 }
 
+static void check_result(const struct relay_result *result)
+{
+    struct relay_result same;
+    struct buf again = {0};
+    struct decoder d;
+
+    relay_result_encode(&again, result);
+    d = decoder_of(again.data, again.len);
+    dkv_assert(relay_result_next(&d, &same) && decoder_left(&d) == 0);
+    dkv_assert(same.ticket == result->ticket && same.outcome == result->outcome &&
+               same.revision == result->revision && same.number == result->number);
+    buf_fini(&again);
+}
+
 static void read_writes(const uint8_t *data, size_t size)
 {
     struct relay_write write;
@@ -90,7 +104,7 @@ static void read_writes(const uint8_t *data, size_t size)
         dkv_assert(write.command >= data && write.command + write.command_len <= data + size);
     d = decoder_of(data, size);
     while (relay_result_next(&d, &result))
-        continue;
+        check_result(&result);
 }
 
 static void read_warnings(const uint8_t *data, size_t size)

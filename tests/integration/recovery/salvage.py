@@ -156,6 +156,23 @@ def test_each_write_that_depends_on_a_lost_lease_or_idempotency_key_is_named() -
         assert "records after" not in report, report
 
 
+def test_adds_are_replayed_once_and_each_that_depends_on_a_lost_key_is_named() -> None:
+    def add(key: str, by: int, **bounds: int) -> dict:
+        return {"add": {"key": key, "by": by, **bounds}}
+
+    with filled() as node:
+        stock = LOST + "-stock"
+        txn(node, then=[add(stock, 50), add("kept/count", 1)])
+        begin_tail(node)
+        txn(node, [{"key": stock, "is": ">", "value": 9}], [put("plenty")])
+        equal(node.ask_settled("POST", f"/kv/{stock}?add=1").body, b"51")
+        txn(node, then=[add(stock, -7, min=0), add("sold", 7)])
+        equal(node.ask_settled("POST", "/kv/kept/count?add=20").body, b"21")
+        report, changed = lose_and_recover(node, lambda: zero_pages(node, lambda page: has(page, stock.encode())))
+        equal(named(report), {stock, "plenty", "sold"}, report)
+        equal((named(report) - changed, node.get("kept/count")), (set(), b"21"))
+
+
 def write_at_random(node: Node, rng: random.Random, leases: list[str]) -> None:
     def key() -> str:
         return rng.choice([rng.choice(KEYS[100:200]), f"new/{rng.randrange(60):02}"])

@@ -8,6 +8,7 @@
 #define L      "'allow list a'"
 #define GET_A  "{'get':{'key':'a'}}"
 #define PUT_A  "{'put':{'key':'a','value':'v'}}"
+#define ADD_A  "{'add':{'key':'a1','by':1,'ttl':'1h'}}"
 #define GET_AS "{'get':{'prefix':'a'}}"
 #define DEL_AS "{'delete':{'prefix':'a/'}}"
 
@@ -41,6 +42,16 @@ static const struct {
     {W, "{'if':[{'key':'a','value':'v'}]}", "if[0].key: this token lacks the permission read"},
     {L, "{'if':[{'key':'a','exists':true}]}", "if[0].key: "},
     {R "," W, "{'if':[{'key':'a','exists':true},{'key':'b','exists':true}]}", "if[1].key: "},
+    {R "," W, "{'then':[" ADD_A "]}", NULL},
+    {W "," L, "{'else':[" ADD_A "]}", "else[0].add.key: this token lacks the permission read"},
+    {R ",'allow write b'", "{'then':[" ADD_A "]}",
+     "then[0].add.key: this token lacks the permission write"},
+    {W, "{'if':[{'key':'a1','value':1}]}", "if[0].key: this token lacks the permission read"},
+    {W, "{'then':[{'put':{'key':'a','value':'v','lease':'keep'}}]}", NULL},
+    {R, "{'then':[{'put':{'key':'a','value':'v','lease':'keep'}}]}", "then[0].put.key: "},
+    {R "," L, "{'then':[{'get':{'from':'a1','to':'b'}}]}", NULL},
+    {R "," L, "{'then':[{'get':{'from':'a1','to':'b1'}}]}", "then[0].get.from: "},
+    {R "," L, "{'then':[{'get':{'to':'a1'}}]}", "then[0].get.to: "},
     {"'allow admin *'", "{'then':[" GET_A "]}", "then[0].get.key: "},
 };
 

@@ -315,6 +315,17 @@ static void compact_needs_write_on_all_keys(void **state)
     (void)compact(c, 3, SERVICE_EFORBIDDEN);
 }
 
+static void an_operation_without_traits_is_denied(void **state)
+{
+    const struct kv_txn_op unknown = {.kind = (enum kv_txn_op_kind)0};
+    struct service_txn txn = {.txn.block = {.then_ops = &unknown, .then_count = 1}};
+    struct caller caller;
+
+    service_txn(begin(&caller, *state), &txn, on_done);
+    assert_int_equal(end(&caller), SERVICE_EFORBIDDEN);
+    service_txn_fini(&txn);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -323,6 +334,7 @@ int main(void)
         WITH_CLIENT(a_range_is_allowed_as_a_whole),
         WITH_CLIENT(large_results_share_a_limit),
         WITH_CLIENT(results_are_shown_within_the_budget_of_each_turn),
+        WITH_CLIENT(an_operation_without_traits_is_denied),
         WITH_CLIENT(a_grant_may_choose_its_id),
         WITH_CLIENT(compact_needs_write_on_all_keys),
     };

@@ -1,0 +1,180 @@
+/* Adds, conditions on numbers, lease=keep and the bounds of a get, as clients write them. */
+#include "txn_world.h"
+
+#define TXN "POST /txn"
+
+static void an_add_answers_its_sum(void **state)
+{
+    struct client *c = *state;
+
+    assert_int_equal(send_to(c, "POST /kv/n?add=-9223372036854775808", NULL), 200);
+    assert_has(c, "ETag: '13'");
+    assert_has(c, "\r\n\r\n-9223372036854775808");
+    (void)send_to(c, "POST /kv/n?add=-1", NULL);
+    assert_problem(c, 409, "out_of_bounds", "nothing was changed");
+    assert_int_equal(send_to(c, "POST /kv/n?add=9223372036854775807&min=-1&max=-1", NULL), 200);
+    (void)send_to(c, "POST /kv/a?add=1", NULL);
+    assert_problem(c, 409, "not_a_number", "whole number");
+    c->header = "If-Match: \"13\"";
+    (void)send_to(c, "POST /kv/n?add=1", NULL);
+    assert_problem(c, 412, "condition_failed", "15");
+    c->header = NULL;
+    assert_value(c, "n", "-1");
+    assert_value(c, "a", "v");
+}
+
+static void only_the_add_that_creates_a_key_names_a_lease(void **state)
+{
+    struct client *c = *state;
+
+    assert_int_equal(send_to(c, "POST /kv/n?add=1&ttl=1h", NULL), 200);
+    assert_has(c, "Dkv-Lease: ");
+    assert_int_equal(send_to(c, "POST /kv/n?add=1&ttl=1h", NULL), 200);
+    assert_false(answer_has(c, "Dkv-Lease"));
+}
+
+static const struct {
+    const char *request, *body, *code, *detail;
+} mistakes[] = {
+    {"POST /kv/n", "1", "bad_query", "add=N or touch=1"},
+    {"POST /kv/n?add=", NULL, "bad_query", "add: "},
+    {"POST /kv/n?add=9223372036854775808", NULL, "bad_query", "add: "},
+    {"POST /kv/n?add=1&min=x", NULL, "bad_query", "min: "},
+    {"POST /kv/n?add=1&max=1.5", NULL, "bad_query", "max: "},
+    {"POST /kv/n?add=1&min=2&max=1", NULL, "bad_query", "min is above max"},
+    {"POST /kv/n?add=1&ttl=30", NULL, "bad_ttl", "ttl: "},
+    {"POST /kv/n?add=1&touch=1", NULL, "bad_query", "touch"},
+    {"POST /kv/n?add=1", "5", "bad_body", "no body"},
+    {"PUT /kv/a?lease=keep&ttl=1s", "x", "bad_query", "exclude each other"},
+    {"POST /lock/a?lease=keep", NULL, "bad_lease", "lease: "},
+    {TXN, "{'then':[{'add':{'key':'n'}}]}", "bad_body", "then[0].add.by: "},
+    {TXN, "{'then':[{'add':{'key':'n','by':'1'}}]}", "wrong_type", "then[0].add.by: "},
+    {TXN, "{'else':[{'add':{'key':'n','by':1,'max':1.5}}]}", "wrong_type", "else[0].add.max: "},
+    {TXN, "{'then':[{'add':{'key':'n','by':1,'min':2,'max':1}}]}", "bad_body", "add.min: "},
+    {TXN, "{'then':[{'add':{'key':'','by':1,'ttl':'1s'}}]}", "bad_key", "then[0].add.key: "},
+    {TXN, "{'if':[{'key':'n','value':1.5}]}", "wrong_type", "if[0].value: "},
+    {TXN, "{'then':[{'put':{'key':'','value':'','lease':'keep'}}]}", "bad_key", "put.key: "},
+    {TXN, "{'then':[{'put':{'key':'a','value':'','lease':'keep','ttl':'1s'}}]}", "bad_body",
+     "exclude"},
+    {TXN, "{'then':[{'get':{'from':'b','to':'a'}}]}", "bad_body", "then[0].get.from: "},
+    {TXN, "{'then':[{'get':{'from':'a','prefix':'a'}}]}", "bad_body", "neither key nor prefix"},
+    {TXN, "{'then':[{'get':{'to':'a','reverse':true}}]}", "unknown_field", "get.reverse: "},
+    {TXN, "{'then':[{'delete':{'from':'a'}}]}", "unknown_field", "delete.from: "},
+};
+
+static void a_mistake_is_named_and_makes_no_entry(void **state)
+{
+    struct client *c = *state;
+
+    for (size_t i = 0; i < sizeof(mistakes) / sizeof(mistakes[0]); i++) {
+        (void)send_to(c, mistakes[i].request, mistakes[i].body);
+        assert_problem(c, 400, mistakes[i].code, mistakes[i].detail);
+    }
+    assert_int_equal(last_index(c), 12);
+}
+
+static void each_add_of_a_transaction_has_its_result(void **state)
+{
+    struct client *c = *state;
+
+    (void)send_to(c, TXN,
+                  "{'then':[{'add':{'key':'n','by':5,'ttl':'1h'}},{'delete':{'key':'a'}}]}");
+    assert_body(c, "{'revision':13,'succeeded':true,'results':[{'value':'5'},{'deleted':1}]}");
+    (void)send_to(
+        c, TXN,
+        "{'then':[{'add':{'key':'n','by':1}},{'add':{'key':'n','by':-9}},"
+        "{'put':{'key':'n','value':'7'}},{'add':{'key':'n','by':1}},{'get':{'key':'n'}}]}");
+    assert_body(c, "{'revision':14,'succeeded':true,'results':[{'value':'6'},{'value':'-3'},{},"
+                   "{'value':'8'},{'items':[{'key':'n','value':'8','revision':14}]}]}");
+    (void)send_to(c, TXN, "{'then':[{'add':{'key':'m','by':2}},{'delete':{'key':'m'}}]}");
+    assert_body(c, "{'revision':15,'succeeded':true,'results':[{'value':'2'},{'deleted':1}]}");
+}
+
+static void a_refusal_names_its_member(void **state)
+{
+    struct client *c = *state;
+
+    (void)send_to(
+        c, TXN,
+        "{'if':[{'key':'n','value':1}],'then':[{'delete':{'key':'a'}}],"
+        "'else':[{'delete':{'key':'b'}},{'add':{'key':'n','by':-1,'min':0,'ttl':'1s'}}]}");
+    assert_problem(c, 409, "out_of_bounds", "'place':'else[1].add.key'");
+    (void)send_to(c, TXN, "{'if':[{'key':'n','value':0},{'key':'a','value':0,'is':'>'}]}");
+    assert_problem(c, 409, "not_a_number", "'place':'if[1].key'");
+    assert_value(c, "b", "v");
+}
+
+static void keep_changes_only_the_value(void **state)
+{
+    struct client *c = *state;
+    char lease[LEASE_SIZE];
+
+    assert_int_equal(send_to(c, "PUT /kv/s?ttl=1h", "1"), 201);
+    lease_after(c, "Dkv-Lease: ", lease);
+    assert_int_equal(send_to(c, "PUT /kv/s?lease=keep", "2"), 204);
+    assert_value(c, "s", "2");
+    (void)send_to(c, TXN,
+                  "{'then':[{'put':{'key':'s','value':'3','lease':'keep'}},"
+                  "{'put':{'key':'a','value':'3','lease':'keep'}}]}");
+    assert_has(c, "'results':[{},{}]");
+    (void)sendf(c, TXN,
+                "{'if':[{'key':'s','lease':'%s'},{'key':'s','value':3},"
+                "{'key':'a','lease':'0000000000000000'}]}",
+                lease);
+    assert_has(c, "'succeeded':true");
+}
+
+static void keep_creates_no_key_even_when_it_is_repeated(void **state)
+{
+    static const char *const requests[][2] = {
+        {"PUT /kv/s?lease=keep", "late"},
+        {TXN,
+         "{'then':[{'delete':{'key':'a'}},{'put':{'key':'s','value':'late','lease':'keep'}}]}"}};
+    struct client *c = *state;
+
+    for (size_t i = 0; i < 2; i++) {
+        for (int is_repeated = 0; is_repeated <= 1; is_repeated++) {
+            c->header = i == 0 ? "Idempotency-Key: 0" : "Idempotency-Key: 1";
+            (void)send_to(c, requests[i][0], requests[i][1]);
+            assert_problem(c, 404, "not_found", i == 0 ? "no lease to keep" : "then[1].put.key: ");
+            assert_int_equal(answer_has(c, "Dkv-Replayed: true"), is_repeated);
+            c->header = NULL;
+            assert_value(c, "s", is_repeated ? "new" : NULL);
+            (void)send_to(c, is_repeated ? "DELETE /kv/s" : "PUT /kv/s",
+                          is_repeated ? NULL : "new");
+        }
+    }
+    assert_value(c, "a", "v");
+}
+
+static void a_get_takes_bounds(void **state)
+{
+    struct client *c = *state;
+
+    (void)send_to(c, TXN,
+                  "{'then':[{'get':{'from':'a','to':'b'}},{'get':{'from_b64':'YQA='}},"
+                  "{'get':{'to':'','limit':1}},{'get':{'from':'a','to':'a'}}]}");
+    assert_body(c, "{'revision':12,'succeeded':true,'results':["
+                   "{'items':[{'key':'a','value':'v','revision':11}]},"
+                   "{'items':[{'key':'b','value':'v','revision':12}]},"
+                   "{'items':[{'key':'a','value':'v','revision':11}],'next':'a'},{'items':[]}]}");
+    (void)send_to(
+        c, TXN, "{'then':[{'add':{'key':'aa','by':1}},{'delete':{'key':'a'}},{'get':{'to':'b'}}]}");
+    assert_has(c, "{'items':[{'key':'aa','value':'1','revision':13}]}");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        WITH_CLIENT(an_add_answers_its_sum),
+        WITH_CLIENT(only_the_add_that_creates_a_key_names_a_lease),
+        WITH_CLIENT(a_mistake_is_named_and_makes_no_entry),
+        WITH_CLIENT(each_add_of_a_transaction_has_its_result),
+        WITH_CLIENT(a_refusal_names_its_member),
+        WITH_CLIENT(keep_changes_only_the_value),
+        WITH_CLIENT(keep_creates_no_key_even_when_it_is_repeated),
+        WITH_CLIENT(a_get_takes_bounds),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
