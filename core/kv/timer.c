@@ -10,7 +10,7 @@ enum {
     RENEWAL_BYTES = 16,
     TIMER_BYTES = 1 + KV_TIMER_ID_BYTES,
     DOWNTIME_BYTES = 16,
-    DEADLINE_BYTES = TIMER_BYTES + 17 /* without the owner */
+    DEADLINE_BYTES = TIMER_BYTES + 18 /* without the owner */
 };
 
 _Static_assert(sizeof(struct kv_timer) == TIMER_BYTES, "timers are copied as bytes");
@@ -169,7 +169,8 @@ struct kv_deadline kv_deadline_of_lease(const struct kv_lease *lease)
     return (struct kv_deadline){.timer = kv_timer_of_lease(lease->id),
                                 .deadline_ms = lease->deadline_ms,
                                 .ttl_ms = lease->ttl_ms,
-                                .owner = lease->owner};
+                                .owner = lease->owner,
+                                .use = lease->use};
 }
 
 void kv_deadlines_add(struct kv_deadlines *deadlines, const struct kv_deadline *deadline)
@@ -181,6 +182,7 @@ void kv_deadlines_add(struct kv_deadlines *deadlines, const struct kv_deadline *
     memcpy(at, &deadline->timer, TIMER_BYTES);
     put_u64(at + TIMER_BYTES, deadline->deadline_ms);
     put_u64(at + TIMER_BYTES + 8, deadline->ttl_ms);
+    at[DEADLINE_BYTES - 2] = (uint8_t)deadline->use;
     at[DEADLINE_BYTES - 1] = (uint8_t)deadline->owner.len;
     if (deadline->owner.len > 0)
         memcpy(at + DEADLINE_BYTES, deadline->owner.data, deadline->owner.len);
@@ -199,6 +201,7 @@ bool kv_deadlines_next(const struct kv_deadlines *deadlines, size_t *offset,
     memcpy(&deadline_out->timer, at, TIMER_BYTES);
     deadline_out->deadline_ms = get_u64(at + TIMER_BYTES);
     deadline_out->ttl_ms = get_u64(at + TIMER_BYTES + 8);
+    deadline_out->use = (enum kv_lease_use)at[DEADLINE_BYTES - 2];
     deadline_out->owner = (struct dkv_slice){at + DEADLINE_BYTES, at[DEADLINE_BYTES - 1]};
     *offset += DEADLINE_BYTES + deadline_out->owner.len;
     return true;

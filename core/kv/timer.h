@@ -13,8 +13,6 @@
 #include "base/buf.h"
 #include "kv/lease.h"
 
-#define KV_OP_SHORTEN ((enum kv_op)14)
-
 enum { KV_EXPIRE_MAX = 1000, KV_RENEW_MAX = 16384, KV_TIMER_ID_BYTES = 16 };
 
 enum kv_timer_kind { KV_TIMER_LEASE = 1, KV_TIMER_RECEIPT = 2 };
@@ -74,6 +72,7 @@ struct kv_deadline {
     uint64_t deadline_ms;   /* 0: the timer has ended */
     uint64_t ttl_ms;        /* of a lease that exists */
     struct dkv_slice owner; /* likewise; borrowed from the report */
+    enum kv_lease_use use;  /* likewise */
 };
 
 struct kv_deadline kv_deadline_of_lease(const struct kv_lease *lease); /* borrows its owner */

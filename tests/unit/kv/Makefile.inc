@@ -53,3 +53,8 @@ tests_unit_kv_test_draft_LDADD = $(UNIT_LIBS)
 check_PROGRAMS += tests/unit/kv/test_restore_revision
 tests_unit_kv_test_restore_revision_SOURCES = tests/unit/kv/test_restore_revision.c
 tests_unit_kv_test_restore_revision_LDADD = $(CORE_LIBS) $(CMOCKA_LIBS)
+
+check_PROGRAMS += tests/unit/kv/test_shorten
+tests_unit_kv_test_shorten_SOURCES = tests/unit/kv/test_shorten.c tests/unit/kv/txn_rig.h $(kv_rig)
+tests_unit_kv_test_shorten_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_kv_test_shorten_LDADD = $(UNIT_LIBS)
