@@ -15,10 +15,12 @@ static inline bool kv_time_is_plausible(uint64_t time_ms)
     return time_ms >= UINT64_C(1577836800000) && time_ms < UINT64_C(253402300800000);
 }
 
+enum { KV_TIME_SKEW_MS = 1000 }; /* Right clocks differ by less. */
+
 /* A smaller step back is the skew between two clocks, for which the log's time only pauses. */
 static inline bool kv_time_steps_back(uint64_t from_ms, uint64_t to_ms)
 {
-    return to_ms != 0 && to_ms + 1000 < from_ms;
+    return to_ms != 0 && to_ms + KV_TIME_SKEW_MS < from_ms;
 }
 
 static inline uint64_t kv_state_time_ms(const struct kv_state *state)

@@ -31,8 +31,14 @@ void lease__count_time(struct replica *r, bool is_serving); /* on the leader, be
 void lease__batch_applied(struct replica *r, const struct kv_batch *batch);
 /* The writes may follow only if this has returned true in the same turn. */
 bool lease__tick_before_writes(struct replica *r, bool sets_deadlines);
+/* Whether a lease exists, or this leader may have proposed one. */
+bool lease__may_exist(const struct replica *r);
 /* Estimates the present clock on any node.  No decision may depend on it. */
 uint64_t lease__clock_ms(const struct replica *r);
+
+/* downtime.c */
+/* The age of this backup will count once the entry is applied. */
+void lease__restore_proposed(struct replica *r, raft_index index, uint64_t backup_time_s);
 
 /* renewals.c */
 /* The leader's module keeps the renewal until it answers it or hands it back to the client module. */

@@ -32,6 +32,7 @@ void lease__content_replaced(struct replica *r)
     r->lease->clock.counted_us = 0;
     r->lease->clock.projected_ms = 0;
     timers_clear(&r->lease->renewing);
+    lease__rebase_downtime(r);
 }
 
 /* Clients may choose the ids of leases, so the hash has a secret key. */
@@ -49,11 +50,13 @@ static void set_deadline(struct replica *r, const struct kv_deadline *deadline)
     struct lease_state *s = r->lease;
     uint64_t due_ms = s->clock.projected_ms + deadline->ttl_ms;
     uint32_t count = s->timers.count;
+    struct timer_node *node;
 
     lease__prepare_table(r, &s->timers);
-    timers_set(&s->timers, &deadline->timer, deadline->deadline_ms, deadline->ttl_ms);
+    node = timers_set(&s->timers, &deadline->timer, deadline->deadline_ms, deadline->ttl_ms);
+    node->use = (uint8_t)deadline->use;
     if (s->timers.count > count && due_ms > deadline->deadline_ms && lease__is_current(r))
-        timers_postpone(&s->timers, timers_find(&s->timers, &deadline->timer), due_ms);
+        timers_postpone(&s->timers, node, due_ms);
 }
 
 static void note(struct replica *r, const struct kv_deadline *deadline)

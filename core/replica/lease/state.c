@@ -57,6 +57,7 @@ void lease__role_changed(struct replica *r)
         return;
     /* Time before the election may be in the TICKs of an earlier leader. */
     s->clock = (struct lease_clock){.term = term, .turn_us = r->now_us};
+    lease__begin_downtime(r);
     s->expire_index = 0;
     s->expire_us = 0;
     timers_clear(&s->expiring);
@@ -72,6 +73,7 @@ bool lease__can_write(const struct replica *r)
 
 void lease__begin_turn(struct replica *r)
 {
+    r->lease->has_had_leader |= r->leader != 0 && r->state.term == r->term;
     lease__read_backlog(r);
     lease__age_memory(r);
     lease__collect(r);
@@ -82,11 +84,13 @@ void lease__end_turn(struct replica *r)
     const struct lease_state *s = r->lease;
 
     if (r->role != RAFT_LEADER ||
-        (s->timers.count == 0 && list_is_empty(&s->renewals) && list_is_empty(&s->batches)))
+        (s->timers.count == 0 && list_is_empty(&s->renewals) && list_is_empty(&s->batches) &&
+         s->downtime.phase == DOWNTIME_NONE))
         return;
     /* Entries of earlier leaders may hold TICKs and renewals until one of this term is applied. */
     if (r->state.term != r->term || !lease__is_current(r) || !lease__can_write(r))
         return;
+    lease__count_downtime(r);
     lease__begin_rounds(r);
     lease__confirm_late_renewals(r);
     /* A renewal that could not be proposed must not be overtaken by the EXPIRE of its lease. */

@@ -164,8 +164,8 @@ static struct timer_node *add(struct timers *t, const struct kv_timer *timer)
     return &t->nodes[last];
 }
 
-void timers_set(struct timers *t, const struct kv_timer *timer, uint64_t deadline_ms,
-                uint64_t ttl_ms)
+struct timer_node *timers_set(struct timers *t, const struct kv_timer *timer, uint64_t deadline_ms,
+                              uint64_t ttl_ms)
 {
     struct timer_node *node = timers_find(t, timer);
 
@@ -174,6 +174,7 @@ void timers_set(struct timers *t, const struct kv_timer *timer, uint64_t deadlin
     node->ttl_ms = ttl_ms;
     node->deadline_ms = deadline_ms;
     sift(t, node->slot, (struct timer_slot){deadline_ms, (uint32_t)(node - t->nodes)});
+    return node;
 }
 
 void timers_postpone(struct timers *t, struct timer_node *node, uint64_t due_ms)

@@ -9,6 +9,7 @@
 
 struct timer_node {
     struct kv_timer timer;
+    uint8_t use;         /* enum kv_lease_use */
     uint32_t next;       /* in its bucket: the position of a node plus 1, or 0 */
     uint32_t slot;       /* its position in the heap */
     uint32_t renewed_ms; /* when this leader last renewed it, modulo 2^32; 0: it has not */
@@ -34,8 +35,9 @@ void timers_clear(struct timers *t); /* frees all memory, and keeps the hash key
 
 /* Returns NULL if there is none.  The node is borrowed until the table changes. */
 struct timer_node *timers_find(const struct timers *t, const struct kv_timer *timer);
-void timers_set(struct timers *t, const struct kv_timer *timer, uint64_t deadline_ms,
-                uint64_t ttl_ms);
+/* It gives the node in the same way. */
+struct timer_node *timers_set(struct timers *t, const struct kv_timer *timer, uint64_t deadline_ms,
+                              uint64_t ttl_ms);
 /* It is not due until after due_ms, unless it is set again.  Its deadline stays. */
 void timers_postpone(struct timers *t, struct timer_node *node, uint64_t due_ms);
 void timers_remove(struct timers *t, struct timer_node *node);

@@ -1,5 +1,5 @@
 /* The cluster's time, which the leader puts into the log (docs/internals/decisions/0057-time-in-the-log.md).
- * Nothing in Raft or in leases depends on it. */
+ * Nothing in Raft depends on it, and leases only for their downtime. */
 #ifndef REPLICA_TIME_API_H
 #define REPLICA_TIME_API_H
 
@@ -26,6 +26,13 @@ uint64_t time__now_ms(const struct replica *r);
 uint64_t time__settled_ms(struct replica *r);
 /* For names and ages: this node's clock, unless the median shows that it is wrong. */
 uint64_t time__wall_us(const struct replica *r);
+
+/* The time that has passed since a logged one at least, even if one clock is wrong or was wrong. */
+uint64_t time__passed_since_ms(const struct replica *r, uint64_t from_ms);
+/* Whether the known clocks are too few to outvote a wrong one, and a further member could decide. */
+bool time__lacks_a_clock(const struct replica *r);
+/* Whether that is so, and one of them is later than this time. */
+bool time__is_disputed(const struct replica *r, uint64_t time_ms);
 
 /* propose.c; as leader */
 /* Steps Raft with a RAFT_PROPOSE.  `first` is the command of the first payload.  It gets the time if

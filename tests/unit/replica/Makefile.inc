@@ -293,3 +293,9 @@ check_PROGRAMS += tests/unit/replica/test_etcd
 tests_unit_replica_test_etcd_SOURCES = tests/unit/replica/test_etcd.c $(replica_restores)
 tests_unit_replica_test_etcd_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_etcd_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/replica/test_downtime
+tests_unit_replica_test_downtime_SOURCES = tests/unit/replica/test_downtime.c \
+    tests/unit/replica/lease_clients.h $(replica_world)
+tests_unit_replica_test_downtime_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
+tests_unit_replica_test_downtime_LDADD = $(UNIT_LIBS)
