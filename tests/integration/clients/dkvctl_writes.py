@@ -38,7 +38,8 @@ class Faults(http.server.BaseHTTPRequestHandler):
 
 def test_every_retry_has_the_same_key():
     commands = [("put a 1", ""), ("del a", ""), ("import -", "key,value\nb,1\n"), ("del --prefix b", ""),
-                ("txn -", '{"then":[{"put":{"key":"c","value":""}}]}'), ("lease grant 1h", ""), ("lock d -- true", "")]
+                ("txn -", '{"then":[{"put":{"key":"c","value":""}}]}'), ("lease grant 1h", ""), ("lock d -- true", ""),
+                ("add e", "")]
     with Cluster(1) as cluster, http.server.HTTPServer(("127.0.0.1", 0), Faults) as proxy:
         proxy.node, proxy.url = cluster.leader(), f"http://127.0.0.1:{proxy.server_port}"
         threading.Thread(target=proxy.serve_forever, daemon=True).start()
