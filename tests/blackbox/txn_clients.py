@@ -234,24 +234,30 @@ def repeat(step):
         step()
 
 
-def main():
-    random.seed(os.environ.get("TEST_SEED", "1"))
-    servers, pause = sys.argv[2:], (WRITERS + HOLDERS) / float(sys.argv[1])
+def run_until_ended(steps):
+    """Repeats each step in a thread of its own until SIGTERM. Returns whether none has raised an exception."""
     failures = []
     signal.signal(signal.SIGTERM, lambda *_: ending.set())
     threading.excepthook = lambda failure: (failures.append(failure), threading.__excepthook__(failure))
-    steps = [Client(servers, pause).write for _ in range(WRITERS)]
-    steps += [Client(servers, pause).hold for _ in range(HOLDERS)]
-    steps += [Watcher(servers, pause).watch for _ in range(WATCHERS)]
-    steps.append(Replayer(servers, pause).replay)
     threads = [threading.Thread(target=repeat, args=(step,)) for step in steps]
     for thread in threads:
         thread.start()
     for thread in threads:
         thread.join()
+    return not failures
+
+
+def main():
+    random.seed(os.environ.get("TEST_SEED", "1"))
+    servers, pause = sys.argv[2:], (WRITERS + HOLDERS) / float(sys.argv[1])
+    steps = [Client(servers, pause).write for _ in range(WRITERS)]
+    steps += [Client(servers, pause).hold for _ in range(HOLDERS)]
+    steps += [Watcher(servers, pause).watch for _ in range(WATCHERS)]
+    steps.append(Replayer(servers, pause).replay)
+    has_worked = run_until_ended(steps)
     # A write that took effect twice, or without an answer, would show in this last read.
     Client(servers, 0.05).transact({"if": [], "then": [{"get": {"prefix": "t/k"}}], "else": []})
-    return 1 if failures else 0
+    return 0 if has_worked else 1
 
 
 if __name__ == "__main__":
