@@ -2,7 +2,7 @@
 
 The arguments are that release, and the prefix where it is installed. If it is not there, it is built from git.
 The clients of tests/blackbox run transactions, contend for a lock, watch and use etcd's API on all nodes meanwhile.
-Peers and clients use TLS. The cluster then goes back.
+Peers and clients use TLS. The cluster then goes back. In another one, adds begin with the last upgrade.
 """
 # needs: module:grpc module:etcd3 openssl plugin:tls plugin:lmdb
 import contextlib
@@ -27,7 +27,10 @@ from releases import release_of_arguments
 from text_values import backup_of, document, stores_compressed, version_of
 
 VERSION, RELEASE = release_of_arguments()
-STORAGES = {"n1": "lmdb", "n2": "memory", "n3": "trie"}
+STORAGES = {"n1": "lmdb", "n2": "memory", "n3": "trie", "n4": "memory"}
+NUMERIC_REQUESTS = (("POST", "/kv/count?add=1"), ("POST", "/txn", {"then": [{"add": {"key": "count", "by": 1}}]}),
+                    ("POST", "/txn", {"if": [{"key": "count", "value": 0}],
+                                      "then": [{"put": {"key": "count", "value": "1"}}]}))
 serial = itertools.count()
 texts = {}
 
@@ -50,9 +53,10 @@ class Load:
 
     def __init__(self, cluster, program, *arguments):
         self.history = pathlib.Path(WORK, program + ".history")
+        trust = {"TEST_CA": cluster.certs + "/ca.pem"} if cluster.certs else {}
         with self.history.open("w") as output:
-            self.process = subprocess.Popen([sys.executable, "-u", f"{SRCDIR}/tests/blackbox/{program}", *arguments],
-                                            stdout=output, env={**os.environ, "TEST_CA": cluster.certs + "/ca.pem"})
+            self.process = subprocess.Popen([sys.executable, "-uB", f"{SRCDIR}/tests/blackbox/{program}", *arguments],
+                                            stdout=output, env={**os.environ, **trust})
 
     def __enter__(self):
         return self
@@ -92,6 +96,14 @@ class EtcdLoad(Load):
 
     def __init__(self, cluster):
         super().__init__(cluster, "grpc_clients.py", "3", "50", "10", *(node.etcd for node in cluster.nodes))
+
+
+class AddLoad(Load):
+    checker = [sys.executable, "-B", SRCDIR + "/tests/blackbox/add_check.py"]
+    progress = {'"kind": "add"': 30, '"kind": "refusal"': 3}
+
+    def __init__(self, cluster: Cluster, nodes: list[EtcdNode]) -> None:
+        super().__init__(cluster, "add_clients.py", "50", *(f"127.0.0.1:{node.port}" for node in nodes))
 
 
 def expect(status, node, *request):
@@ -242,6 +254,54 @@ def a_time_means_the_same_on_all_nodes(cluster):
         assert expect(200, node, "GET", path).json()["revision"] >= change["revision"]
 
 
+def check_adds_are_refused(cluster: Cluster, nodes: list[EtcdNode]) -> None:
+    for node in nodes:
+        for request in NUMERIC_REQUESTS:
+            equal(expect(501, node, *request).json()["code"], "upgrade_first")
+        equal(node.get("count"), None)
+    cluster.leader().put("other", b"x")
+
+
+def check_the_old_release_is_refused(cluster: Cluster) -> None:
+    """A durable storage shows the new version at the start. A node without one has to be told."""
+    durable, _, volatile = cluster.nodes
+    durable.stop()
+    durable.start(release=RELEASE)
+    equal(durable.process.wait(PATIENCE_S), 65)
+    durable.kill()
+    cluster.start()
+    wait_for(lambda: all(node.get("count") for node in cluster.nodes))
+    volatile.stop()
+    for node in volatile, EtcdNode(cluster, "n4"):
+        node.start(release=RELEASE)
+        wait_for(lambda: f"node {node.name} runs a release before" in log_of(node), "the refusal of the old release")
+        expect(200, durable, "POST", "/kv/count?add=0")
+        node.stop()
+    cluster.start()
+
+
+def adds_wait_for_the_last_upgrade_and_then_keep_the_old_release_out() -> None:
+    with OldCluster(3, conf="[cluster]\nidempotency_ttl = 1h\nauto_join = yes\n") as cluster:
+        *upgraded, last = cluster.nodes
+        for node in upgraded:
+            upgrade(cluster, node)
+        with AddLoad(cluster, upgraded) as load:
+            for leader in last, upgraded[0]:
+                make_leader(leader, cluster)
+                check_adds_are_refused(cluster, upgraded)
+            equal(last.get("other"), b"x")
+            last.stop()
+            check_adds_are_refused(cluster, upgraded)
+            equal(load.count('"kind"'), 0)
+            cluster.start()
+            load.await_progress()
+            load.check()
+        equal([expect(200, node, "POST", "/kv/count?add=2").body.strip() for node in cluster.nodes], [b"2", b"4", b"6"])
+        check_the_old_release_is_refused(cluster)
+        equal([node.get("count") for node in cluster.nodes], [b"6"] * 3)
+        all_nodes_have_the_same_content(cluster)
+
+
 def the_releases_take_each_others_snapshots_and_history():
     def write_and_see_compacted(index):
         text = document(next(serial))
@@ -272,8 +332,9 @@ def the_releases_take_each_others_snapshots_and_history():
 def the_old_release_restores_a_new_backup():
     with Cluster(1) as new, OldCluster(1) as old:
         wait_for(lambda: stores_compressed(new.leader(), "text", document(0)))
+        expect(200, new.leader(), "POST", "/kv/count?add=7", None, {"Idempotency-Key": "add"})
         expect(200, old.leader(), "PUT", "/snapshot", backup_of(new.leader()))
-        equal(old.leader().get("text"), document(0))
+        equal((old.leader().get("text"), old.leader().get("count")), (document(0), b"7"))
 
 
 def a_recovery_has_every_flushed_write(cluster, archive):
@@ -305,6 +366,7 @@ def main():
     tap, sessions, archive = Tap(), [], buckets.Archive()
     tap.run(the_releases_take_each_others_snapshots_and_history)
     tap.run(the_old_release_restores_a_new_backup)
+    tap.run(adds_wait_for_the_last_upgrade_and_then_keep_the_old_release_out)
     for rules in ([], ["allow read a/"]):
         tap.run(a_new_member_without_a_mode_opens_no_old_cluster, rules)
     conf = "[cluster]\nidempotency_ttl = 1h\n" + archive.conf()
