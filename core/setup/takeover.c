@@ -23,8 +23,9 @@
 enum content { CONTENT_NONE, CONTENT_UNWRITTEN, CONTENT_WRITTEN, CONTENT_MEMBER, CONTENT_UNKNOWN };
 
 static const char *const disposable[] = {
-    "NODE",    "IDENTITY", "EXISTS", "PEERS",   "URLS",         "TRANSPORT", "wal",     "snap",
-    "history", "store",    "backup", "restore", "CERTIFICATES", "ARCHIVE",   "STORAGE", DISCARDED};
+    "NODE",         "IDENTITY", "EXISTS",  "PEERS", "URLS",   "TRANSPORT",
+    "wal",          "snap",     "history", "store", "backup", "restore",
+    "CERTIFICATES", "ARCHIVE",  "STORAGE", "CLOCK", DISCARDED};
 
 enum { DISPOSABLE_COUNT = sizeof(disposable) / sizeof(disposable[0]) };
 
