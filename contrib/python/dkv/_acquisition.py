@@ -42,7 +42,8 @@ class Acquisition:
     async def wait_for_turn(self, until: float, waiter: Waiter) -> Grant:
         credentials = self.transport.credentials
         # A 401 amid the client's first request would not tell a replaced token from a wrong one.
-        if credentials.has_untried_secret() and now() < until:
+        # Many locks that are free need no connection each.
+        if (credentials.has_untried_secret() or self.transport.has_backlog_of_waits()) and now() < until:
             with contextlib.suppress(Locked):
                 return await self.ask(0, waiter)
         while True:

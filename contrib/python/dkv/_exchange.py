@@ -93,6 +93,8 @@ class Exchange:
 
     async def ask(self, connection: Connection, sent: float) -> Reply:
         node, request, timeout = self.node, self.request, self.timeout(self.request.wait)
+        if request.wait and request.turn:
+            request.turn.leave()
         response = await connection.ask(request.method, node.endpoint.path + request.target(),
                                         self.headers | request.headers, request.body, timeout)
         if not request.wait:

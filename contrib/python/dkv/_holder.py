@@ -13,7 +13,7 @@ from ._data import Seconds, optional_seconds, seconds
 from ._grant import Grant
 from ._runtime_blocking import run
 from ._transport import Transport
-from ._wait import Event, Semaphore, now
+from ._wait import Event, Semaphore, Turn, now
 
 # A sleep does not count the time for which the machine is suspended, so wait_lost looks at the clock so often.
 POLL_SECONDS = 1
@@ -34,7 +34,7 @@ class Holder(abc.ABC):
         # Without it, a thread that has lost its grant would take that of the next thread for its own.
         self._mutex = Semaphore(1)
         # These are by process id, because a forked process holds nothing.
-        self._held: dict[int, tuple[Grant, Event]] = {}
+        self._held: dict[int, tuple[Grant, Turn]] = {}
 
     def _fresh(self: Self) -> Self:
         other = copy.copy(self)
@@ -64,7 +64,7 @@ class Holder(abc.ABC):
                     self._held.pop(grant.pid, None)
                     await grant.abandon(cause)
             finally:
-                self._mutex.leave(turn)
+                turn.leave()
             raise
 
     async def _exit(self, has_failed: bool) -> None:
@@ -74,7 +74,7 @@ class Holder(abc.ABC):
                 if await grant.release() and not has_failed:
                     raise grant.loss()
             finally:
-                self._mutex.leave(turn)
+                turn.leave()
 
     async def _release(self) -> None:
         if not self._held:

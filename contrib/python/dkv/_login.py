@@ -40,7 +40,7 @@ async def replace_token(transport: Transport, node: Node, refused: str, limit: f
             raise Failure("another login is still in progress", False)
         credentials.token = await new_token(transport, node, limit, deadline)
     finally:
-        credentials.logins.leave(turn)
+        turn.leave()
 
 
 async def new_token(transport: Transport, node: Node, limit: float, deadline: float) -> str:

@@ -14,7 +14,7 @@ from ._connection import Connection, Response
 from ._data import to_bytes
 from ._endpoint import Node
 from ._errors import Error, Unavailable
-from ._wait import Waiter
+from ._wait import Turn, Waiter
 
 TRANSIENT = {408, 429, 500, 502, 503, 504}
 # The code says that another cluster has, or may have, taken the place of the client's.
@@ -57,6 +57,7 @@ class Request:
     is_upkeep: bool = False
     binding: Binding | None = None
     doubted_at: float = -math.inf  # Earlier checks of the cluster do not hold for it.
+    turn: Turn | None = None  # It has the slot of the last attempt.
     token: str = ""  # The last attempt was sent with it.
     was_sent: bool = False
     may_have_applied: bool = False

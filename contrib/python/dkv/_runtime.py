@@ -12,6 +12,7 @@ from ._wait import Event
 
 T = TypeVar("T")
 Work = Callable[[], Coroutine[Any, Any, None]]
+RECEIVE_BYTES = 1 << 16
 # Sockets and timers refuse a timeout of infinity.
 TIMEOUT_SECONDS_MAX = 86400
 
@@ -46,8 +47,8 @@ class Stream(abc.ABC):
 
 
 class Runtime(abc.ABC):
-    # So many short requests are in flight at most, and the others wait for their connections.
-    requests_max: int | None
+    # Whether a program can begin more requests at once than the client should send.
+    needs_slots: bool
     # An interrupted call waits so long for what it has left behind to be removed, which then goes on without it.
     cleanup_seconds: float
 

@@ -13,11 +13,10 @@ import ssl
 from typing import Any, Callable, Coroutine, TypeVar
 
 from ._job import Job
-from ._runtime import TIMEOUT_SECONDS_MAX, Runtime, Stream, Work, listening
+from ._runtime import RECEIVE_BYTES, TIMEOUT_SECONDS_MAX, Runtime, Stream, Work, listening
 from ._wait import Event, shut_down
 
 T = TypeVar("T")
-RECEIVE_BYTES = 1 << 16
 # A socket that always has data never suspends its reader, so that lets the other tasks run after this time.
 TURN_SECONDS_MAX = 0.005
 # A loop refers to its tasks only weakly.
@@ -116,7 +115,7 @@ async def open_stream(address: tuple[str, int], tls: ssl.SSLContext | None, name
 
 
 class AsyncioRuntime(Runtime):
-    requests_max = 64
+    needs_slots = True
     # It is short, because it delays the end of an asyncio.timeout.
     cleanup_seconds = 0.5
 

@@ -8,7 +8,7 @@ import threading
 from typing import TYPE_CHECKING, Any, Callable, Coroutine, TypeVar
 
 from ._job import Job
-from ._runtime import TIMEOUT_SECONDS_MAX, Runtime, Stream, Work, listening
+from ._runtime import RECEIVE_BYTES, TIMEOUT_SECONDS_MAX, Runtime, Stream, Work, listening
 from ._wait import Event
 
 if TYPE_CHECKING:
@@ -16,7 +16,6 @@ if TYPE_CHECKING:
     P = ParamSpec("P")
 
 T = TypeVar("T")
-RECEIVE_BYTES = 1 << 17
 
 
 def run(coroutine: Coroutine[Any, Any, T]) -> T:
@@ -52,7 +51,7 @@ class BlockingStream(Stream):
 
 class BlockingRuntime(Runtime):
     # The program's threads are the limit.
-    requests_max = None
+    needs_slots = False
     cleanup_seconds = 3
 
     async def connect(self, address: tuple[str, int], tls: ssl.SSLContext | None, name: str, timeout: float) -> Stream:

@@ -64,24 +64,36 @@ class Waiter:
             raise Closed("the client was closed", may_have_applied=may_have_applied)
 
 
+class Turn(Event):
+    """A place in the queue of a Semaphore. It is set once it is admitted."""
+
+    def __init__(self, queue: list[Turn], size: int) -> None:
+        super().__init__()
+        self.queue, self.size, self.has_left = queue, size, False
+        queue.append(self)
+        if self in queue[:size]:
+            self.set()
+
+    def leave(self) -> None:
+        if self.has_left:
+            return
+        self.has_left = True
+        self.queue.remove(self)
+        for each in self.queue[:self.size]:
+            if not each.is_set:
+                each.set()
+
+
 class Semaphore:
     """It admits `size` holders in the order of their arrival. A forked process begins without any."""
 
     def __init__(self, size: int) -> None:
         self.size = size
-        self.queues: dict[int, list[Event]] = {}
+        self.queues: dict[int, list[Turn]] = {}
 
-    def join(self) -> Event:
-        """Returns a turn, which is set once it is admitted. The caller must `leave` in either case."""
-        queue, turn = self.queues.setdefault(os.getpid(), []), Event()
-        queue.append(turn)
-        if turn in queue[:self.size]:
-            turn.set()
-        return turn
+    def is_full(self) -> bool:
+        return len(self.queues.get(os.getpid(), [])) >= self.size
 
-    def leave(self, turn: Event) -> None:
-        queue = self.queues[os.getpid()]
-        queue.remove(turn)
-        for each in queue[:self.size]:
-            if not each.is_set:
-                each.set()
+    def join(self) -> Turn:
+        """The caller must leave, whether or not it is admitted."""
+        return Turn(self.queues.setdefault(os.getpid(), []), self.size)
