@@ -4,7 +4,7 @@ from __future__ import annotations
 import contextlib
 import uuid
 
-from ._cleanup import clean_up, is_unsettled
+from ._cleanup import clean_up, is_unsettled, spawn_cleanup
 from ._cluster import Binding
 from ._data import duration, path_of
 from ._errors import Error, Locked
@@ -68,7 +68,7 @@ class Acquisition:
         with contextlib.suppress(Locked):
             await (await self.ask()).end(True)
         # Behind a proxy that keeps its connection, that request may still wait.
-        self.transport.runtime.spawn(self.withdraw_again, "cleanup", Event(), delay=WAIT_SECONDS_MAX)
+        spawn_cleanup(self.transport, self.withdraw_again, Event(), delay=WAIT_SECONDS_MAX)
 
     async def withdraw_again(self) -> None:
         read = Request(Kind.READ, "GET", path_of("/kv/", self.key))

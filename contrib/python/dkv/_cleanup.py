@@ -17,6 +17,16 @@ def is_unsettled(request: Request, cause: BaseException) -> bool:
     return cause.may_have_applied if isinstance(cause, Error) else request.was_sent
 
 
+def spawn_cleanup(transport: Transport, work: Work, ended: Event, delay: float = 0) -> None:
+    async def perform() -> None:
+        try:
+            await work()
+        finally:
+            if transport.was_closed:
+                transport.close_idle_connections()
+    transport.runtime.spawn(perform, "cleanup", ended, delay)
+
+
 async def clean_up(transport: Transport, name: str, work: Work, cause: BaseException) -> None:
     """The work runs in the background, where a second interruption does not reach it."""
     async def perform() -> None:
@@ -32,7 +42,7 @@ async def clean_up(transport: Transport, name: str, work: Work, cause: BaseExcep
     ended = Event()
     ended.listeners.append(lambda: transport.cleanups.discard(ended))
     transport.cleanups.add(ended)
-    transport.runtime.spawn(perform, "cleanup", ended)
+    spawn_cleanup(transport, perform, ended)
     # An interrupted program may be about to exit. After Unavailable, the call has no time left.
     if not isinstance(cause, Unavailable):
         await transport.runtime.sleep(transport.runtime.cleanup_seconds, ended)

@@ -29,7 +29,7 @@ def connect(url=None, **options):
 
 
 async def until(condition, what):
-    deadline = asyncio.get_running_loop().time() + PATIENCE_S
+    deadline = asyncio.get_running_loop().time() + float(os.environ.get("TEST_PATIENCE", PATIENCE_S))
     while not condition():
         assert asyncio.get_running_loop().time() < deadline, f"waited in vain for {what}"
         await asyncio.sleep(0.01)
@@ -86,6 +86,7 @@ async def follow_changes(client):
 
 async def cancel_at_random(make_client, at, count):
     rng, before, shared, cancelled = random.Random(SEED), descriptors(), make_client(), 0
+    closed = []
     await shared.put("large", LARGE)
 
     async def perform(work, client):
@@ -100,12 +101,14 @@ async def cancel_at_random(make_client, at, count):
         cancelled += sum(map(bool, ends))
         if client is not shared:
             await client.close()
+            # Dropping it would close its connections too.
+            closed.append(client)
     assert count / 4 < cancelled < count, cancelled
     await read_values(shared)
     await until(lambda: not leases(at) and not at.get("contended") and not at.get("leased"), "the releases")
     await shared.close()
-    await until(lambda: len(asyncio.all_tasks()) == 1 and (shared._transport.close() or descriptors() <= before),
-                "the end of all tasks and connections")
+    await until(lambda: len(asyncio.all_tasks()) == 1, "the end of all tasks")
+    await until(lambda: descriptors() <= before, "the end of all connections")
 
 
 async def test_a_cancellation_at_any_point_leaves_nothing_behind():
