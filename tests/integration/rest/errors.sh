@@ -350,7 +350,10 @@ method() {
     check "$2 $1 is not allowed" refused 405 method_not_allowed none "$3"
     is "what is, is said: $3" "$3" "$(header allow)"
 }
-method /kv/kept OPTIONS 'GET, HEAD, PUT, POST, DELETE'
+ask 1 POST /kv/kept --data-binary x
+check "a POST of a value is sent to PUT" refused 400 bad_query none 'use PUT'
+ask 1 OPTIONS /kv/kept
+is "a key takes five methods" 'GET, HEAD, PUT, POST, DELETE' "$(header allow)"
 method /kv/ POST 'GET, HEAD, DELETE'
 method /node PUT 'GET, HEAD'
 method /cluster DELETE 'GET, HEAD'
