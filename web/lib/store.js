@@ -65,8 +65,10 @@ export async function get(key) {
  */
 export async function expiresIn(key) {
   if (/[^ -~\x80-\xff]|^\.\.?$/.test(key)) return null;
+  const control = new AbortController();
+  const timer = setTimeout(() => control.abort(), EXPIRY_TIMEOUT_MS);
   const { headers } = await api.open(`kv/${api.pathOf(key)}`,
-    { method: 'HEAD', isRead: true, signal: AbortSignal.timeout(EXPIRY_TIMEOUT_MS) });
+    { method: 'HEAD', isRead: true, signal: control.signal }).finally(() => clearTimeout(timer));
   const left = headers.get('Dkv-Expires-In');
   return left === null ? null : Number(left);
 }
