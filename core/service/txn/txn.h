@@ -24,7 +24,7 @@ struct service_txn {
     bool is_unlock;    /* It passes the client's max_writes, if its key has the client's lease. */
     bool awaits_apply; /* A write ends only when this node has applied it, or has failed to. */
     /* Hears of one run, over several turns, when `result` has its branch and revision; NULL if
-     * `result` is enough.  The count of a put or an add is valid only with KV_OP_PREVIOUS. */
+     * `result` is enough.  The count of a put is valid only with KV_OP_PREVIOUS. */
     const struct kv_txn_visitor *visitor;
     /* A get ends once it has given so many bytes, unless service_txn_writes_after; 0: no limit. */
     size_t page_bytes;

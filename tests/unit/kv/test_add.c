@@ -151,12 +151,12 @@ static void test_only_a_new_key_gets_the_lease(void **state)
     rig_check(rig);
 }
 
-static struct kv_result run_once(struct rig *rig, uint8_t name, struct kv_txn_op op)
+static struct kv_result run_once(struct rig *rig, size_t name, struct kv_txn_op op)
 {
     struct kv_txn *txn = TXN(put("before", "", 0), op);
 
     txn->flags = KV_TXN_RECEIPT;
-    txn->receipt_name[0] = name;
+    txn->receipt_name[0] = (uint8_t)name;
     txn->receipt_ttl_ms = 1000;
     return rig_run(rig, encode_txn(txn));
 }
@@ -169,7 +169,7 @@ static void test_a_receipt_keeps_the_sum_and_the_refusals(void **state)
                                         KV_OUTCOME_NOT_A_NUMBER | 1 << KV_RESULT_MEMBER_SHIFT};
     struct rig *rig = *state;
 
-    for (uint8_t i = 0; i < COUNT_OF(values); i++) {
+    for (size_t i = 0; i < COUNT_OF(values); i++) {
         struct kv_result first, again;
 
         (void)rig_run(rig, plain_put(text("n"), text(values[i])));
