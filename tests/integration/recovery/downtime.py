@@ -60,12 +60,12 @@ def test_three_nodes_count_a_stop_and_a_backup_and_outvote_one_clock() -> None:
 
         node = restart(cluster, 2 * HOUR_S, 2 * HOUR_S, YEAR_S)
         await_hours_left(node, [0, 3, 1, 1])
-        line = node.ask("GET", "/watch?key=code&since=" + since, lines=1).body
+        line = node.ask("GET", "/watch?key=code&since=" + since, lines=2).body.splitlines()[1]
         equal(json.loads(line)["events"], [{"type": "delete", "key": "code", "expired": True}])
 
         node = restart(cluster, *[3 * HOUR_S] * 3)
         await_hours_left(node, [0, 2, 1, 1])
-        dkvctl.run(cluster.nodes, "snapshot", "restore", "--yes", backup)
+        dkvctl.run(cluster.nodes, "snapshot", "restore", "--yes", "--end-locks", backup)
         wait_for(lambda: hours_left(node)[:2] == [0, 2], "the age of the backup")
         equal(round(left_s(node, "granted") / HOUR_S), 1)
 
