@@ -17,6 +17,8 @@ set -u -o pipefail
 . "$bench_dir/etcd/operate.sh"
 # shellcheck source=tests/bench/peers_values.sh
 . "$bench_dir/peers_values.sh"
+# shellcheck source=tests/bench/peers_applications.sh
+. "$bench_dir/peers_applications.sh"
 
 usage() {
     cat <<'TEXT'
@@ -33,8 +35,8 @@ answer or an error leaves the figure unmeasured. docs/benchmarks.md has the resu
   --second-storage PLUGIN
                     dkv also runs on this storage, such as rocksdb, which gets such columns too
   --rounds N        3; the order of dkv and its peer changes with each
-  --seconds S       of each measurement (2; in wide 0.4; for the reads of values 10)
-  --warmup S        before each measurement (0.5; in wide 0.1)
+  --seconds S       of each measurement (2; in wide and last 0.4; for the reads of values 10)
+  --warmup S        before each measurement (0.5; in wide and last 0.1; none for adds and touches)
   --keys N          10000; a fifth of them in the mix, and a tenth for values of 100 kB
                     (in values 100000)
   --kills N         for failover (20)
@@ -56,6 +58,13 @@ Without etcd; "native" stands for these:
   redis                                 reads of one node against redis-benchmark
   fdatasync                             one write to one node against a sync of the disk
   failover                              the time from killing the leader to the next write
+An application's store on three nodes; only when named, and "applications" stands for these:
+  adds                                  to one key through REST, against puts, etcd's
+                                        compare-and-swap loop and Redis; each sum must be exact
+  touches                               of as many sessions as --keys, against puts
+  last                                  the last 20 keys, against the first 20 and etcd
+  tokens, users                         the cost of one more beside 1,500 and beside 150; one round
+  queues                                the cost of 3,000 waiters for one of etcd's locks, and of 300
 Only when named:
   h2-write5k, h2-write100k              h2load with larger values
   disk                                  bytes written for each byte of 5 kB values
@@ -82,8 +91,8 @@ include the work during --settle, but not the CPU time that idle nodes take then
   tests/bench/peers.sh --only values --quick --keys 2000 --seconds 1 --disk-seconds 2 --settle 3
 
 etcd and clientv3 are built from the modules in tests/bench/etcd/go.mod. With an older Go, h2load
-runs against the system's etcd. ETCD, ETCDCTL, REDIS_SERVER, REDIS_BENCHMARK, DKVD, DKVCTL and LOAD
-name other programs; TEST_TMP another disk than that of /var/tmp.
+runs against the system's etcd. ETCD, ETCDCTL, REDIS_SERVER, REDIS_BENCHMARK, REDIS_CLI, DKVD, DKVCTL
+and LOAD name other programs; TEST_TMP another disk than that of /var/tmp.
 TEXT
 }
 
@@ -101,15 +110,19 @@ check_options seconds warmup
 check_options duration disk-seconds
 [ -z "$yes" ] || export ASSUME_YES=1
 only=${only/grpc/write64,read64,write5k,write100k,p99,lone,mix,h2-write64,h2-read64}
+only=${only/applications/adds,touches,last,tokens,users,queues}
 choose_figures "${only/native/redis,fdatasync,failover}"
 [[ $only != *values* ]] || values_check_options
 [[ -z $baseline || -x $baseline/sbin/dkvd ]] || refuse "--baseline: there is no $baseline/sbin/dkvd"
 [[ -z $baseline$second_storage || $only != *wide* ]] ||
     refuse 'wide has no columns for --baseline or --second-storage'
+[[ -z $baseline$second_storage || $only != *@(adds|last)* ]] ||
+    refuse 'adds and last have no columns for --baseline or --second-storage'
 [ -z "$baseline" ] || baseline=$(realpath "$baseline")
 
 REDIS_SERVER=${REDIS_SERVER:-redis-server}
 REDIS_BENCHMARK=${REDIS_BENCHMARK:-redis-benchmark}
+REDIS_CLI=${REDIS_CLI:-redis-cli}
 tools=(jq=jq curl=curl)
 [ "$only" = values ] ||
     tools+=("$REDIS_SERVER=redis-server" "$REDIS_BENCHMARK=redis-tools" h2load=nghttp2-client python3=python3)

@@ -26,33 +26,39 @@ redis_answers() {
     ! port_is_free "$1"
 }
 
-redis_gets() {
-    local port pid benchmark
+redis_name() {
+    echo "Redis $("$REDIS_SERVER" --version | sed 's/.* v=\([^ ]*\).*/\1/')"
+}
+
+# on_redis FUNCTION [OPTION...]: the function gets the port of a new Redis with these options.
+on_redis() {
+    local port pid
     port=$(free_ports 1)
     mkdir -p "$work/redis"
-    (cd "$work/redis" && exec "$REDIS_SERVER" --port "$port" --bind 127.0.0.1) \
+    (cd "$work/redis" && exec "$REDIS_SERVER" --port "$port" --bind 127.0.0.1 "${@:2}") \
         >"$work/redis.log" 2>&1 </dev/null &
     pid=$!
     lib_tests_pids=("$pid")
-    benchmark=("$REDIS_BENCHMARK" -h 127.0.0.1 -p "$port" -c 64 -d 64 -r "$keys")
-    if wait_for 10 redis_answers "$port"; then
-        "${benchmark[@]}" -n $((10 * keys)) -t set -q >/dev/null 2>&1
-        "${benchmark[@]}" -n "$(jq -n "$seconds * 80000 | ceil")" -t get --csv 2>/dev/null |
-            awk -F '"' '$2 == "GET" {print $4}' >"$work/redis.rate"
-    fi
+    wait_for 10 redis_answers "$port" && "$1" "$port"
     kill "$pid" 2>/dev/null
     wait "$pid" 2>/dev/null
     lib_tests_pids=()
-    rm -rf "$work/redis"
+    rm -rf "${work:?}/redis"
+}
+
+redis_gets() {
+    local benchmark=("$REDIS_BENCHMARK" -h 127.0.0.1 -p "$1" -c 64 -d 64 -r "$keys")
+    "${benchmark[@]}" -n $((10 * keys)) -t set -q >/dev/null 2>&1
+    "${benchmark[@]}" -n "$(jq -n "$seconds * 80000 | ceil")" -t get --csv 2>/dev/null |
+        awk -F '"' '$2 == "GET" {print $4}'
 }
 
 figure_redis() {
     local row='REST, reads of one node on memory, a second' who peer_name
-    peer_name="Redis $("$REDIS_SERVER" --version | sed 's/.* v=\([^ ]*\).*/\1/'), GET"
+    peer_name="$(redis_name), GET"
     for who in $(in_turn dkv redis); do
         if [ "$who" = redis ]; then
-            : >"$work/redis.rate"
-            redis_gets
+            on_redis redis_gets >"$work/redis.rate"
             record "$row" redis "$(<"$work/redis.rate")" 'ratio >= 0.9'
         elif dkv_single memory --put 0 -c 64; then
             record_measured "$row" dkv .get.per_second 'ratio >= 0.9'

@@ -85,7 +85,7 @@ store_has_settled() {
     done
     for ((i = 1; i <= nodes; i++)); do
         leads "${endpoints[i]}" || continue
-        endpoint=${endpoints[i]} leader_pid=${pids[i]}
+        endpoint=${endpoints[i]} leader_pid=${pids[i]} leader_number=$i
         return 0
     done
     return 1

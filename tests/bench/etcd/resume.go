@@ -60,7 +60,7 @@ func resumeMain(arguments []string) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	t := &trial{cluster: newCluster(flags.Args(), "", *ca), ctx: ctx}
+	t := &trial{cluster: newCluster(flags.Args(), "", *ca, ""), ctx: ctx}
 	var timer stopwatch
 	redial := backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1, MaxDelay: 100 * time.Millisecond}
 	t.config.DialOptions = []grpc.DialOption{grpc.WithChainStreamInterceptor(timer.intercept),

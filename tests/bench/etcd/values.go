@@ -159,7 +159,7 @@ func valuesMain(arguments []string) {
 		flags.Usage()
 		os.Exit(64)
 	}
-	v.cluster, v.store = newCluster(flags.Args(), *pids, ""), newObjectStore(*keys)
+	v.cluster, v.store = newCluster(flags.Args(), *pids, "", ""), newObjectStore(*keys)
 	for input := bufio.NewScanner(os.Stdin); input.Scan(); {
 		log.SetPrefix(input.Text() + ": ")
 		check(json.NewEncoder(os.Stdout).Encode(v.follow(input.Text())))

@@ -8,7 +8,7 @@ import (
 	"log"
 	"os"
 	"regexp"
-	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -33,6 +33,11 @@ type row struct {
 	work    string
 	callers []int
 	prepare workload
+}
+
+type group struct {
+	name string
+	rows []row
 }
 
 // A trial is one measurement of a row.
@@ -128,11 +133,11 @@ func (c *cluster) measure(name string, r row, callers int, warmup, duration time
 
 // eachRow visits the rows that match, of one group or of all.
 func eachRow(group string, pattern *regexp.Regexp, visit func(name string, r row, callers int)) {
-	for _, g := range groups {
+	for _, g := range append(groups, applications) {
 		for _, r := range g.rows {
 			for _, callers := range r.callers {
 				name := fmt.Sprintf("%s/%s-%d", g.name, r.name, callers)
-				if slices.Contains([]string{"", g.name}, group) && pattern.MatchString(name) {
+				if (group == g.name || group == "" && g.name != applications.name) && pattern.MatchString(name) {
 					visit(name, r, callers)
 				}
 			}
@@ -151,6 +156,8 @@ func wideMain(arguments []string) {
 	duration := flags.Duration("duration", 400*time.Millisecond, "of each row")
 	pids := flags.String("pids", "", "the servers' processes, with commas, for their CPU time")
 	ca := flags.String("ca", "", "use TLS with this CA file, enable authentication, and log in as a user")
+	rest := flags.String("rest", "", "HOST:PORT of dkv's REST API, for the group applications")
+	tokenFile := flags.String("token-file", "", "dkv's root token, if it needs one")
 	check(flags.Parse(arguments))
 	pattern := must(regexp.Compile(*rows))
 	if *list {
@@ -161,7 +168,12 @@ func wideMain(arguments []string) {
 		flags.Usage()
 		os.Exit(64)
 	}
-	c := newCluster(flags.Args(), *pids, *ca)
+	var token string
+	if *tokenFile != "" {
+		token = strings.TrimSpace(string(must(os.ReadFile(*tokenFile))))
+	}
+	c := newCluster(flags.Args(), *pids, *ca, token)
+	c.restAddress = *rest
 	eachRow(*group, pattern, func(name string, r row, callers int) {
 		log.SetPrefix(name + ": ")
 		check(json.NewEncoder(os.Stdout).Encode(c.measure(name, r, callers, *warmup, *duration)))

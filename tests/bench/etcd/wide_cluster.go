@@ -23,10 +23,15 @@ type cluster struct {
 	clients   []*clientv3.Client
 	pids      []int
 	shared    map[shape]*table
+
+	// These are for the group applications.
+	restAddress, token string
+	created            int // tokens or users
 }
 
-func newCluster(endpoints []string, pids, caFile string) *cluster {
-	c := &cluster{endpoints: endpoints, config: clientv3.Config{Logger: zap.NewNop()}, shared: map[shape]*table{}}
+func newCluster(endpoints []string, pids, caFile, token string) *cluster {
+	c := &cluster{endpoints: endpoints, config: clientv3.Config{Logger: zap.NewNop(), Token: token},
+		shared: map[shape]*table{}, token: token}
 	for pid := range strings.FieldsSeq(strings.ReplaceAll(pids, ",", " ")) {
 		c.pids = append(c.pids, must(strconv.Atoi(pid)))
 	}
@@ -74,8 +79,12 @@ func (c *cluster) catchUp(ctx context.Context) (revision int64) {
 
 // settle waits up to half a second for idle servers, so that a row does not pay for earlier work.
 func (c *cluster) settle() {
+	c.awaitIdle(500 * time.Millisecond)
+}
+
+func (c *cluster) awaitIdle(limit time.Duration) {
 	const pause = 20 * time.Millisecond
-	for range 25 {
+	for range limit / pause {
 		before := cpuTime(c.pids...)
 		time.Sleep(pause)
 		if cpuTime(c.pids...)-before < pause/5 {

@@ -28,10 +28,7 @@ var (
 
 // The rows of a group share a cluster. A faster store has written more when the next row begins, so
 // rows that depend on the amount of data come first. Values have 100 bytes unless a row names a size.
-var groups = []struct {
-	name string
-	rows []row
-}{
+var groups = []group{
 	{"read", []row{
 		{"get", "a linearizable get", oneAndCrowd, getKey(small)},
 		{"serializable", "a serializable get", oneAndCrowd, getKey(small, serializable)},

@@ -111,10 +111,16 @@ static void hraftd_put(struct buf *to, const char *host, struct dkv_slice key,
     buf_add_text(to, "\"}");
 }
 
-static void dkv_put(struct buf *to, const char *host, struct dkv_slice key, struct dkv_slice value)
+void dialect_write(const char *method, const char *host, struct dkv_slice key, const char *query,
+                   struct dkv_slice value, struct buf *to)
 {
-    buf_add_text(to, "PUT /kv/");
+    buf_add_text(to, method);
+    buf_add_text(to, " /kv/");
     add_escaped(to, key);
+    if (query != NULL) {
+        buf_add_u8(to, '?');
+        buf_add_text(to, query);
+    }
     add_host(to, host);
     add_length(to, value.len);
     buf_add(to, value.data, value.len);
@@ -134,7 +140,7 @@ void dialect_put(enum dialect dialect, const char *host, struct dkv_slice key,
     case DIALECT_FIXED:
         break;
     }
-    dkv_put(to, host, key, value);
+    dialect_write("PUT", host, key, NULL, value, to);
 }
 
 void dialect_get(enum dialect dialect, const char *host, struct dkv_slice key, const char *extra,

@@ -32,6 +32,9 @@ void dialect_put(enum dialect dialect, const char *host, struct dkv_slice key,
                  struct dkv_slice value, struct buf *to);
 void dialect_get(enum dialect dialect, const char *host, struct dkv_slice key, const char *extra,
                  struct buf *to);
+/* A write of dkv's with any method.  The query has no question mark, and may be NULL. */
+void dialect_write(const char *method, const char *host, struct dkv_slice key, const char *query,
+                   struct dkv_slice value, struct buf *to);
 enum verdict dialect_judge(enum dialect dialect, bool is_put, const struct response *response);
 /* A request that tells whether this node leads, and the reading of its answer. */
 void dialect_ask_leader(enum dialect dialect, const char *host, struct buf *to);

@@ -120,7 +120,11 @@ static enum next mix_next(void *context, struct connection *c, uint64_t now, uin
         c->tag = keyspace_next(&mix->keys);
     if (o->dialect != DIALECT_FIXED)
         keyspace_key(&mix->keys, c->tag, (char *)mix->key.data);
-    if (c->is_put)
+    if (mix->filling && o->fill_query != NULL)
+        dialect_write("PUT", host, key, o->fill_query, next_value(mix), &c->out);
+    else if (!mix->filling && c->is_put && o->post_query != NULL)
+        dialect_write("POST", host, key, o->post_query, (struct dkv_slice){"", 0}, &c->out);
+    else if (c->is_put)
         dialect_put(o->dialect, host, key, next_value(mix), &c->out);
     else
         dialect_get(o->dialect, host, key, o->extra, &c->out);
@@ -132,7 +136,11 @@ static void mix_done(void *context, struct connection *c, enum ending ending, ui
     struct mix *mix = context;
     struct tally *tally = mix->tally;
     bool closed_loop = mix->schedule.interval_ns <= 0.0;
+    enum verdict verdict = ending == ENDING_ANSWER
+                               ? dialect_judge(mix->options->dialect, c->is_put, &c->response)
+                               : VERDICT_UNKNOWN;
 
+    tally->acknowledged += c->is_put && verdict == VERDICT_OK;
     if (!mix->filling && (c->intended_ns < mix->from_ns || (closed_loop && now > mix->end_ns)))
         return;
     mix->last_ns = now;
@@ -140,7 +148,7 @@ static void mix_done(void *context, struct connection *c, enum ending ending, ui
         tally_ending(tally, ending, 0);
         return;
     }
-    switch (dialect_judge(mix->options->dialect, c->is_put, &c->response)) {
+    switch (verdict) {
     case VERDICT_OK:
         histogram_add(c->is_put ? &tally->puts : &tally->gets, now - c->intended_ns);
         break;

@@ -15,6 +15,8 @@ enum {
     OPT_RATE,
     OPT_WARMUP,
     OPT_PREFILL,
+    OPT_FILL_QUERY,
+    OPT_POST,
     OPT_RANDOM_VALUES,
     OPT_VALUES,
     OPT_LEADER,
@@ -46,6 +48,8 @@ static const struct option table[] = {{"dialect", required_argument, NULL, 'D'},
                                       {"rate", required_argument, NULL, OPT_RATE},
                                       {"warmup", required_argument, NULL, OPT_WARMUP},
                                       {"prefill", no_argument, NULL, OPT_PREFILL},
+                                      {"fill-query", required_argument, NULL, OPT_FILL_QUERY},
+                                      {"post", required_argument, NULL, OPT_POST},
                                       {"random-values", no_argument, NULL, OPT_RANDOM_VALUES},
                                       {"values", required_argument, NULL, OPT_VALUES},
                                       {"leader", no_argument, NULL, OPT_LEADER},
@@ -77,6 +81,8 @@ static const char help[] =
     "  --keys N --key-size N --value-size N    100000, 16, 64\n"
     "  --zipf S            popularity of keys by Zipf's law, for example 0.99 (0: uniform)\n"
     "  --prefill           write every key once before\n"
+    "  --fill-query QUERY  of those writes, such as ttl=10m (dkv)\n"
+    "  --post QUERY        the other writes are POSTs without a body, such as add=1 (dkv)\n"
     "  --random-values     binary values that do not compress (dkv, etcd)\n"
     "  --values FILE       random ones of the values that follow each other there (dkv, etcd)\n"
     "  --rate N            requests per second, timed from when each should have started\n"
@@ -210,6 +216,12 @@ static int take(struct options *o, int which, const char *text)
     case OPT_STALE:
         o->extra = "?consistency=stale";
         return 0;
+    case OPT_FILL_QUERY:
+        o->fill_query = text;
+        return 0;
+    case OPT_POST:
+        o->post_query = text;
+        return 0;
     case OPT_PATH:
         o->extra = text;
         return 0;
@@ -248,6 +260,10 @@ static int check(struct options *o)
     }
     if (o->mode == MODE_VERIFY_RECORDS && (o->file == NULL || o->acknowledged == NULL)) {
         fputs("load: --verify needs --file and --acknowledged\n", stderr);
+        return -1;
+    }
+    if ((o->post_query != NULL || o->fill_query != NULL) && o->dialect != DIALECT_DKV) {
+        fputs("load: --post and --fill-query need the dialect dkv\n", stderr);
         return -1;
     }
     if (o->mode == MODE_FAILOVER && o->servers_count < 2) {

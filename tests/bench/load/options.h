@@ -21,9 +21,10 @@ struct options {
     uint64_t keys, seed;
     size_t key_size, value_size;
     int timeout_ms;
-    const char *extra;       /* behind the path of a get, or the path itself */
-    const char *ca;          /* with tls: who signs the servers, or NULL */
-    char authorization[160]; /* a header for each request; "": none */
+    const char *extra;                   /* behind the path of a get, or the path itself */
+    const char *post_query, *fill_query; /* or NULL */
+    const char *ca;                      /* with tls: who signs the servers, or NULL */
+    char authorization[160];             /* a header for each request; "": none */
     const char *fsync_dir, *file, *values, *acknowledged;
     pid_t kill_pid;
 };

@@ -109,6 +109,7 @@ void tally_print_json(const struct tally *tally, const struct options *options, 
     json_object_set_new(root, "per_second", json_real(per_second(tally, tally_succeeded(tally))));
     json_object_set_new(root, "put", latencies_json(tally, &tally->puts));
     json_object_set_new(root, "get", latencies_json(tally, &tally->gets));
+    json_object_set_new(root, "acknowledged", json_integer((json_int_t)tally->acknowledged));
     json_object_set_new(root, "failed", json_integer((json_int_t)tally_failed(tally)));
     json_object_set_new(root, "errors", errors_json(tally));
     json_dumpf(root, to, JSON_COMPACT | JSON_REAL_PRECISION(9));

@@ -16,6 +16,7 @@ enum { TALLY_STATUS_MAX = 600 };
 struct tally {
     struct histogram puts, gets; /* nanoseconds */
     uint64_t missing;            /* gets of a key that was not there */
+    uint64_t acknowledged;       /* writes, also those of the warm-up and after the end */
     uint64_t refused, broken, timed_out, never_sent;
     uint64_t by_status[TALLY_STATUS_MAX]; /* unexpected answers */
     double elapsed_s;
