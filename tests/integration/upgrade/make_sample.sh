@@ -70,6 +70,13 @@ write_version_3() {
     header etag >>"$work/receipts"
 }
 
+# write_version_8 PREFIX: adds, and receipts with a sum and with a refusal.
+write_version_8() {
+    [ "$minor" -ge 11 ] || return 0
+    must 2 POST /txn -d '{"if":[{"key":"'"$1"'/count","value":0}],"then":[{"add":{"key":"'"$1"'/count","by":-5}}]}'
+    add_once 2 "$1" >>"$work/sums"
+}
+
 # Restores a new backup, which drops the key that is written after it.
 restore() {
     local query=tokens=backup
@@ -110,6 +117,7 @@ wait_for 60 voters_are 5 || give_up "n3 and n4 vote"
 must 2 POST /cluster/members -d '{"name":"n5","role":"learner"}'
 wait_for 60 all_ready || give_up "five nodes are ready"
 write_version_3 old
+write_version_8 old
 restore
 fill_log
 # The entry of this restore stays in the log of n3, which takes no later snapshot.
@@ -127,6 +135,7 @@ must 2 DELETE /access/tokens/revoked
 for k in 1 2 3; do must 2 PUT "/kv/new/key$k" -d "value $k"; done
 must 2 DELETE /kv/new/key2
 write_version_3 new
+write_version_8 new
 wait_for 60 nodes_agree 2 3 4 5 || give_up "the running nodes have caught up"
 
 content 2 >"$work/content"
@@ -141,6 +150,7 @@ if [ "$minor" -ge 3 ]; then
     files+=(leases receipts)
     compgen -G "$work/n3/restore/*.applied" >/dev/null || give_up "the log of n3 has a RESTORE entry"
 fi
+[ "$minor" -lt 11 ] || files+=(sums)
 node_stop 5
 for i in 2 3 4 6; do node_kill "$i"; done
 redis-cli -s "$redis_socket" save >/dev/null

@@ -90,6 +90,15 @@ once() {
     as first "$1" PUT "/kv/$2/once" -d 'written once' -H "Idempotency-Key: $2"
 }
 
+# add_once NODE PREFIX: an add and one beyond its bound, each with an Idempotency-Key. Prints their answers.
+add_once() {
+    local by
+    for by in 12 4; do
+        as first "$1" POST "/kv/$2/count?add=$by&max=10" -H "Idempotency-Key: $2-add-$by"
+        echo "$code $(jq '.code? // .' "$work/body")"
+    done
+}
+
 # nodes_agree NODE...: on the digest. The applied index moves with the lease clock.
 nodes_agree() {
     local i

@@ -31,7 +31,7 @@ status_with() {
     echo "$code"
 }
 
-# A cluster of 0.2 adopts one when all its members run.
+# A cluster of 0.2 adopts one.
 has_identity() {
     [[ $(show "$1" /node .identity) =~ [0-9a-f]{32} ]]
 }
@@ -44,13 +44,16 @@ repeat_writes() {
     done
 }
 
+repeat_adds() {
+    add_once "$1" old && add_once "$1" new
+}
+
 check_cluster() {
     local i
     cluster_start
     wait_for 60 all_ready || give_up "$1: all nodes are ready"
     for i in 1 2 3 4 5; do
         check_same "$1: n$i (${storages[i]}) has every key, value and revision" content content "$i"
-        check_same "$1: n$i has the same digest" digest show "$i" /node .digest
         is "$1: n$i enforces the rules of the tokens" "200 403 200 401" "$({
             status_with reader "$i" GET /kv/old/key1
             status_with reader "$i" GET /kv/old/key2
@@ -58,6 +61,7 @@ check_cluster() {
             status_with revoked "$i" GET /kv/old/key1
         } | paste -sd' ')"
     done
+    check "$1: all nodes have the digest of n5" wait_for 60 nodes_agree 1 2 3 4 5
     wait_for 60 has_identity 1 || give_up "$1: the cluster has an identity"
     [ -s "$work/identity" ] || show 1 /node .identity >"$work/identity"
     for i in 1 2 3 4 5; do check_same "$1: n$i has the identity" identity show "$i" /node .identity; done
@@ -66,6 +70,8 @@ check_cluster() {
     [ -e "$work/leases" ] || return 0
     check_same "$1: the leases have their TTLs and keys" leases leases 1
     check_same "$1: repeated writes get their first results" receipts repeat_writes 4
+    [ -e "$work/sums" ] || return 0
+    check_same "$1: repeated adds get their first sums and refusals" sums repeat_adds 4
 }
 
 make_work
@@ -85,6 +91,8 @@ done
 for i in 1 5; do
     node_start "$i"
     check_same "n$i (${storages[i]}) alone has the keys that its log no longer has" content_old content "$i" old/
+    # In the cluster the digest can change, because the sample's age is taken from each key's TTL.
+    [ "$i" != 5 ] || check_same "and the same digest" digest show "$i" /node .digest
     check "and stops" node_stop "$i"
 done
 
