@@ -213,6 +213,7 @@ def test_an_archive_does_not_begin_anew_by_itself():
         node.put("key", "value")
         wait_for(lambda: b"is empty now" in node.ask("GET", "/node").body)
         equal(os.listdir(archive.directory), [])
+        wait_for(lambda: "run: dkvctl archive takeover --endpoints" in " ".join(dkvctl(node, "status")[1].split()))
 
     archive = Archive(interval="100ms")
     with Cluster(1, conf=archive.conf()) as cluster:
