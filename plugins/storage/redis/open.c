@@ -260,6 +260,11 @@ static void warn_about_settings(const struct redis_store *store)
         store->host->log(store->host->ctx, DKV_LOG_WARNING,
                          "Redis denies ZREVRANGEBYLEX, so keys cannot be listed in reverse: allow "
                          "+zrevrangebylex");
+    /* The daemon refuses a larger cluster.value_max, but cannot tell why. */
+    if (store->base.value_max < VALUE_MAX)
+        store->host->log(store->host->ctx, DKV_LOG_INFO,
+                         "the client-output-buffer-limit of Redis limits the size of values: it "
+                         "must be twice cluster.value_max plus 4 MiB");
     if (!store->has_info)
         store->host->log(store->host->ctx, DKV_LOG_WARNING,
                          "Redis denies INFO, so its memory cannot be watched: make sure that "

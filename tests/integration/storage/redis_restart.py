@@ -75,6 +75,40 @@ def test_a_purge_rewrites_a_dump_exactly_if_there_is_one():
         assert b"leaked" not in dump.read_bytes()
 
 
+def await_rewrite(cli):
+    wait_for(lambda: not re.search("aof_rewrite_(in_progress|scheduled):1", cli("INFO", "persistence")))
+
+
+def test_a_purge_rewrites_an_append_only_file_that_is_no_longer_in_use():
+    with node_on_redis() as (node, cli, dump):
+        def has_secret():
+            return any(b"leaked" in file.read_bytes() for file in dump.parent.rglob("appendonly.aof*"))
+        node.put("password", "leaked")
+        equal(node.get("password"), b"leaked")
+        cli("CONFIG", "SET", "appendonly", "yes")
+        await_rewrite(cli)
+        cli("CONFIG", "SET", "appendonly", "no")
+        cli("CONFIG", "RESETSTAT")
+        assert has_secret()
+        node.put("password", "new")
+        purge(node)
+        assert not has_secret()
+
+
+def test_a_purge_brings_back_no_dump_that_redis_has_deleted_after_a_sync():
+    with node_on_redis("--repl-diskless-sync", "no", "--rdb-del-sync-files", "yes") as (node, cli, dump):
+        node.put("password", "leaked")
+        cli("--rdb", dump.with_name("copy"))
+        wait_for(lambda: not dump.exists())
+        purge(node)
+        assert not dump.exists()
+        cli("SAVE")
+        assert b"leaked" in dump.read_bytes()
+        node.put("password", "new")
+        purge(node)
+        assert b"leaked" not in dump.read_bytes()
+
+
 def test_large_values_pass_an_output_limit_of_8_mb():
     with node_on_redis("--client-output-buffer-limit", "normal", "8000000", "0", "0") as (node, cli, _):
         for i in range(8):
@@ -83,6 +117,7 @@ def test_large_values_pass_an_output_limit_of_8_mb():
         assert len(node.ask_settled("GET", "/snapshot").body) > 16_000_000
         equal(node.ask_settled("DELETE", "/kv/?prefix=large/").json()["deleted"], 8)
         assert not re.search("output_buffer_limit_disconnections:[1-9]", cli("INFO", "stats"))
+        assert "client-output-buffer-limit of Redis limits the size of values" in log_of(node)
 
 
 tap = Tap()
