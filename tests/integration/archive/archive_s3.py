@@ -99,6 +99,14 @@ def test_an_error_with_status_200_is_no_success(server):
         assert "(HTTP 200 InternalError)" in check(failing)[1]
 
 
+def test_an_error_with_status_200_may_follow_white_space_or_lack_a_code(server):
+    late = b'<?xml version="1.0" encoding="UTF-8"?>\n' + b" " * 500 + b"<Error><Code>InternalError</Code></Error>"
+    for body in late, b"<Error><Message>Try again.</Message></Error>":
+        for method in "GET", "DELETE":
+            proxy = Proxy(server, lambda request: request.command == method and (200, {}, body))
+            assert "server: it has failed (HTTP 200" in check(proxy)[1]
+
+
 def test_errors_have_the_request_id(server):
     in_body = 403, {}, b"<Error><Code>AccessDenied</Code><RequestId>4442587FB7D0A2F9</RequestId></Error>"
     expect(check(Proxy(server, lambda _: in_body)), PERMISSION, "(HTTP 403 AccessDenied, request id 4442587FB7D0A2F9)")
