@@ -59,12 +59,12 @@ struct link {
     struct bufferevent *previous;
     struct evbuffer *waiting; /* frames, to be sent in parts when the output has room */
     struct resolve *resolve;
+    struct addrinfo *late_answer;      /* of a lookup that an attempt has not waited for */
     struct link *to_origin;            /* of link_try_origin */
     struct addrinfo *addresses;        /* of the attempt under way, or of the connection */
     const struct addrinfo *first, *at; /* where it began, and where it is */
     struct sockaddr_storage last_good; /* the peer was last met here; ss_family 0: never */
     char tried[300];                   /* what came of the addresses so far */
-    bool has_dialed_last_good;         /* without the resolver, since the link was last ready */
     bool is_answered;
     bool was_backoff_reset; /* since the link was last ready */
     uint32_t verdict;
