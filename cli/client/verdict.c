@@ -266,6 +266,10 @@ static void judge_stranger(const struct evidence *evidence, struct verdict *verd
         *verdict = (struct verdict){.exit = CTL_LIMIT, .code = "body_too_large"};
         explain(verdict, "a proxy refuses a request of this size (HTTP 413); raise its limit, "
                          "such as client_max_body_size in nginx");
+    } else if (status == 414) {
+        *verdict = (struct verdict){.exit = CTL_LIMIT};
+        explain(verdict, "a proxy refuses a URL of this length (HTTP 414); raise its limit, such "
+                         "as large_client_header_buffers in nginx");
     } else {
         explain(verdict, "the endpoint does not answer like dkv (%s)%s", cause,
                 status == 404 ? "; use the port of http.listen" : "");
