@@ -14,6 +14,7 @@ struct attempts {
     size_t count, unanswered;
     uint64_t deadline_us;
     bool is_uncertain; /* an earlier attempt may have taken effect */
+    bool has_outwaited_lookup;
 
     uint64_t checked;      /* a bit for each endpoint whose check still holds */
     bool has_passed_check; /* at this endpoint, at least for the next attempt */

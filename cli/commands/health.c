@@ -63,6 +63,7 @@ int run_health(struct ctl *ctl)
         calls[i].only = &client->endpoints[i];
         calls[i].is_text = true;
         calls[i].timeout_us = ctl->args.has[FLAG_TIMEOUT] ? 0 : DEFAULT_TIMEOUT_US;
+        calls[i].outwaits_lookup = !ctl->args.has[FLAG_TIMEOUT];
         call_path(&calls[i], "/readyz", slice_of(""));
         client_start(client, &calls[i]);
         json_array_append_new(results, json_null());
