@@ -157,7 +157,7 @@ static void on_reopen_signal(evutil_socket_t number, short what, void *arg)
     log_reopen();
 }
 
-/* Without a file there is nothing to read again: then the terminal is gone that this was started on. */
+/* Without a configuration file, SIGHUP means that the terminal has closed. */
 static void on_hangup_signal(evutil_socket_t number, short what, void *arg)
 {
     struct node *n = arg;

@@ -31,7 +31,7 @@ static bool has_caught_up(struct replica *r, struct replica_peer *peer,
     return progress->match >= status->last;
 }
 
-/* One that stays a learner only takes the place of what it was. */
+/* A permanent learner gets no vote, and only replaces its former member. */
 static void promote(struct replica *r, struct replica_peer *peer)
 {
     const struct replica_peer *old = replica__peer(r, peer->member.replaces);

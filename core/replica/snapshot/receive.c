@@ -74,7 +74,7 @@ static void drop_chunks(struct snapshot_receiver *in)
 
 static void write_next(struct replica *r);
 
-/* What cannot be used takes no space, which may be what it failed for. */
+/* Remove the unusable file, since the disk may be full. */
 static void discard(struct snapshot_receiver *in)
 {
     struct fs *fs = in->job.replica->env->fs;
