@@ -17,12 +17,13 @@ CRICTL = 'crictl() { pgrep -x "$4"; }\n'
 
 
 def manual_steps(*names, **variables):
-    """Runs these blocks in one shell."""
+    """Runs these blocks in one shell, and answers their questions with yes."""
     page = Path(SRCDIR, "docs/migrate-from-etcd.md").read_text().replace("/etc/kubernetes", str(STATE))
     blocks = [re.search(rf"<!-- run: {name} -->\s*```sh\n(.*?)```", page, re.DOTALL)[1] for name in names]
     path = [os.path.dirname(program) for program in (bundles.DKVCTL, shutil.which(os.environ["ETCDCTL"]))]
     return bundles.run("bash", "-ec", CRICTL + "".join(blocks), env={
-        **ENVIRONMENT, "PATH": ":".join([*path, ENVIRONMENT["PATH"]]), "DKVCTL_CONFIG": "prod/admin.conf", **variables})
+        **ENVIRONMENT, "PATH": ":".join([*path, ENVIRONMENT["PATH"]]), "DKVCTL_CONFIG": "prod/admin.conf",
+        "DKVCTL_YES": "1", **variables})
 
 
 def containers(namespace):

@@ -93,7 +93,7 @@ go_back() {
 test_migration() {
     fill_etcd
     secure_cluster_start
-    migration_step copy admin || give_up "etcd's snapshot is restored into dkv"
+    DKVCTL_YES=1 migration_step copy admin || give_up "etcd's snapshot is restored into dkv"
     kill "$real_etcd_pid"
     wait "$real_etcd_pid"
     apiserver_start

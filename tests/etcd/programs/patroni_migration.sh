@@ -36,7 +36,7 @@ start_dkv() {
 }
 
 copy_to_dkv() {
-    step copy
+    DKVCTL_YES=1 step copy
     kill "$real_etcd_pid"
     step patroni-client
     copy_to_home "$work"/prod/clients/patroni/*

@@ -21,7 +21,7 @@ PAGE = (Path(SRCDIR, "docs/app-settings.md").read_text(encoding="utf-8")
 SECTIONS = dict(re.findall(r"^## ([^\n]+)(.*?)(?=^## |\Z)", PAGE, re.M | re.S))
 COMMAND = re.compile(r"^\$ (.*\n)", re.M)
 RULES = {"ci": ["allow read prod/shop/", "allow list prod/shop/", "allow write prod/shop/", "allow write locks/",
-                "deny write prod/shop/secrets/"],
+                *re.findall("`(deny .*?)`", SECTIONS["Apply them from CI"])],
          "host": ["allow read prod/shop/", "allow list prod/shop/", "allow write locks/"]}
 # What the service runs with after each section that restarts it.
 STARTS = {"Restart it after each change": "db1 Sale correct horse", "Change a setting": "db2 none correct horse",
@@ -105,7 +105,13 @@ class Reader:
     def follow(self, title):
         if title == "Change a setting":
             self.cluster.leader().kill()
-        output = self.shell(commands(title).replace("--revision 12 --only 13", str(self.revisions)))
+        script = commands(title)
+        if title == "Undo it":
+            self.changes_nothing(script, 2)
+            script = script.replace("--revision BEFORE --only APPLIED", self.revisions)
+            self.changes_nothing(script, 2)
+            script = "export DKVCTL_YES=1\n" + script
+        output = self.shell(script)
         shown = re.escape(" ".join(COMMAND.sub("", block(title, "console")).split()))
         match = re.fullmatch(shown.replace("…", ".+").replace(re.escape("--revision 12 --only 13"),
                                                               r"(--revision \d+ --only \d+)"), output)
@@ -141,6 +147,9 @@ class Reader:
             equal([("Nothing differs" in job.stdout.read(), job.wait()) for job in jobs], [(False, 0), (True, 0)])
         equal(self.shell("dkvctl get prod/shop/WORKERS"), "8")
 
+    def a_job_reads_no_password(self) -> None:
+        self.shell(f"DKVCTL_TOKEN={self.tokens['ci']} dkvctl get prod/shop/secrets/db", 8)
+
     def a_job_deletes_no_password_and_empties_no_prefix(self):
         self.changes_nothing("cd ../new\n" + self.job().replace("--exclude secrets/", ""), 8)
         self.shell("seq -f 'MORE_%g=1' 6 | dkvctl import --format env --prefix prod/shop/ -")
@@ -169,14 +178,16 @@ class Reader:
         apply, right = commands(title).splitlines()[-1], source.read_text()
         with log.open("w") as errors, self.started("exec nginx"):
             wait_for((HOME / "nginx.pid").exists)
-            with self.started("exec " + block(title, "sh"), stderr=errors):
+            with self.started("exec " + block(title, "sh"), stderr=errors) as watch:
                 wait_for(lambda: served() == "shop", "the first file")
                 source.write_text(right.replace("; }", " }"))
                 self.shell(apply)
-                wait_for(lambda: "as it was before" in log.read_text(), "the refusal")
-                equal(((HOME / "dkv/shop.conf").read_text(), served()), (right, "shop"))
-                source.write_text(right.replace("shop", "corrected"))
-                self.shell(apply)
+                assert watch.wait(PATIENCE_S) != 0 and "as it was before" in log.read_text()
+            equal(((HOME / "dkv/shop.conf").read_text(), served()), (right, "shop"))
+            source.write_text(right.replace("shop", "corrected"))
+            self.shell(apply)
+            # The unit starts the watch again.
+            with self.started("exec " + block(title, "sh"), stderr=errors):
                 wait_for(lambda: served() == "corrected", "the corrected file")
 
     def the_other_mistakes_change_nothing(self):
@@ -203,6 +214,7 @@ def stop_hosts():
 
 def main():
     after = {"Apply them from CI": [Reader.two_jobs_take_turns_and_the_newest_commit_wins,
+                                    Reader.a_job_reads_no_password,
                                     Reader.a_job_deletes_no_password_and_empties_no_prefix],
              "Undo it": [Reader.a_bad_value_stops_only_one_host],
              "Give nginx a directory": [Reader.nginx_outlasts_a_typo],

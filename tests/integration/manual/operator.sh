@@ -153,6 +153,7 @@ done
 configure_first 1
 sed -i '/^peers/d' "$work/n1.conf"
 node_start 1
+wait_for 60 is_ready 1 || give_up "a single node is ready"
 on 1 members
 put_settled 1 a alone || give_up "a single node takes a key"
 configure_first 1

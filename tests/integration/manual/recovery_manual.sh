@@ -34,6 +34,7 @@ redis_start
 . "$(dirname "$0")/../harness/manual.sh"
 ask_plainly=1
 manual_read docs/recovery.md
+manual_read docs/backup.md 'Take a cold copy'
 
 THREE='n1:voter n2:voter n3:voter'
 prefixes=0
@@ -115,7 +116,7 @@ rejoin_others() {
 
 one_node_fails() {
     local i
-    on 3 backup
+    on 3 cold-copy
     must "the node is back" wait_for 60 all_ready
     write_newest after-backup
     for i in 1 2 3; do
@@ -129,7 +130,7 @@ one_node_fails() {
     healed "$1: a backup helps when every node has lost its storage"
 
     rm -r "$backup"
-    on 3 backup
+    on 3 cold-copy
     must "the node is back" wait_for 60 all_ready
     elect_again
     write_newest later-term
@@ -163,7 +164,7 @@ one_node_fails() {
 
 majority_fails() {
     local i
-    on 1 backup
+    on 1 cold-copy
     must "the node is back" wait_for 60 all_ready
     must "a write" put_settled 1 unsaved x
     saved=$newest
@@ -190,7 +191,7 @@ majority_fails() {
 
 single_node_fails() {
     begin_cluster "$1"
-    on 1 backup
+    on 1 cold-copy
     must "the node is back" wait_for 60 all_ready
     write_newest after-backup
     node_kill 1

@@ -16,7 +16,7 @@ from nodes import PATIENCE_S, SRCDIR, WORK, Tap, equal, free_port, tests_of, wai
 PAGES = "".join(Path(SRCDIR, f"docs/{page}.md").read_text(encoding="utf-8")
                 for page in ("archive", "backup", "dkvctl", "etcd", "storage"))
 RECIPES = dict(re.findall(r"<!-- run: (\S+) -->\n```sh\n(.*?)```", PAGES, re.S))
-UNUSED = set(RECIPES)
+UNUSED = set(RECIPES) - {"cold-copy"}  # recovery_manual.sh runs that one.
 PROGRAMS = {
     "date": f'exec {shutil.which("date")} -d "$NOW" "$@"',
     "make": "echo >>reports",
@@ -133,6 +133,7 @@ def test_etcdctl_administers_only_as_root():
 
 def test_a_failed_backup_leaves_the_last_one():
     shell(recipe("token"))
+    shell(recipe("token"), 2)
     shell(recipe("pipe"))
     assert is_private("backups.token", "dkv.backup.gz")
     shell("gzip -dk dkv.backup.gz && dkvctl snapshot verify dkv.backup")

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import requests
 
-from nodes import PATIENCE_S, SRCDIR, Cluster, Tap, equal, tests_of, wait_for
+from nodes import PATIENCE_S, SRCDIR, WORK, Cluster, Node, Tap, equal, tests_of, wait_for
 
 EVENTS = {"Accept": "text/event-stream"}
 web = requests.Session()
@@ -105,6 +105,16 @@ def test_a_ticket_repeats_an_acquisition_and_a_lease_shares_the_lock(node):
     equal(acquire("t?lease=" + first.json()["lease"]).body, first.body)
     refused = acquire(f"t?lease={first.json()['lease']}&ticket={'b' * 16}")
     assert refused.status == 400 and b"give ttl instead of lease" in refused.body, refused.body
+
+
+def test_an_upload_keeps_the_value_if_its_file_is_missing(node: Node) -> None:
+    command = re.search(r"^curl .*nginx\.conf.*", Path(SRCDIR, "docs/rest.md").read_text(), re.M)[0]
+    command = command.replace("curl", "curl -q --noproxy '*'").replace("localhost:8500", f"127.0.0.1:{node.port}")
+    Path(WORK, "nginx.conf").write_text("events {}\nhttp {}\n")
+    subprocess.run(command, shell=True, cwd=WORK, capture_output=True, check=True)
+    Path(WORK, "nginx.conf").unlink()
+    assert subprocess.run(command, shell=True, cwd=WORK, capture_output=True).returncode != 0
+    equal(node.ask_settled("GET", "/kv/config/nginx").body, b"events {}\nhttp {}\n")
 
 
 def test_counters_sessions_and_ranges_answer_as_shown(_):
