@@ -359,9 +359,21 @@ static bool read_lists(const struct reader *r)
     return true;
 }
 
+/* A receipt names the request with its default limits, as the stored ones of 0.10 do. */
+static void keep_request(struct txn_body *body, struct service_txn *txn)
+{
+    if (body->request_ops != NULL)
+        return;
+    body->request_ops = xreallocarray(NULL, body->op_count, sizeof(*body->ops));
+    memcpy(body->request_ops, body->ops, body->op_count * sizeof(*body->ops));
+    body->request = txn->txn.block;
+    body->request.then_ops = body->request_ops;
+    body->request.else_ops = body->request_ops + body->request.then_count;
+    txn->receipt_block = &body->request;
+}
+
 /* A get without a limit shows all the keys that the transaction goes on to replace. */
-static void lift_default_limits(struct txn_body *body, struct call *call,
-                                const struct service_txn *txn)
+static void lift_default_limits(struct txn_body *body, struct call *call, struct service_txn *txn)
 {
     if (kv_txn_is_read_only(&txn->txn))
         return;
@@ -370,8 +382,10 @@ static void lift_default_limits(struct txn_body *body, struct call *call,
 
         if (op->kind == KV_TXN_GET && op->range.kind != KV_RANGE_KEY &&
             body_get(json_object_get(op_at(body, call, i).object, "get"), "limit") == NULL &&
-            service_txn_writes_after(txn, op))
+            service_txn_writes_after(txn, op)) {
+            keep_request(body, txn);
             op->limit = 0;
+        }
     }
 }
 
@@ -411,6 +425,7 @@ void txn_body_fini(struct txn_body *body)
     free(body->conditions);
     free(body->ops);
     free(body->pairs);
+    free(body->request_ops);
 }
 
 /* --- the way back, for the service's refusals --- */

@@ -14,6 +14,9 @@ struct txn_body {
     struct kv_txn_op *ops; /* those of `then`, followed by those of `else` */
     size_t condition_count, then_count, op_count;
     struct op_pair *pairs; /* NULL, or one for each of `ops` */
+    /* NULL, or `ops` before a default limit was lifted. `request` is then the block of these. */
+    struct kv_txn_op *request_ops;
+    struct kv_txn_block request;
 };
 
 /* Sets txn->txn.block; the idempotency key must be set already.  False: it has answered and freed

@@ -329,6 +329,21 @@ def the_releases_take_each_others_snapshots_and_history():
                 equal(expect(200, follower, "GET", f"/kv/text?revision={revision}").body, text)
 
 
+def either_release_recognizes_a_request_that_the_other_has_answered() -> None:
+    put = {"put": {"key": "a/1", "value": "v"}}
+    requests = [("PUT", "/kv/a/1", b"v"), ("PUT", "/kv/a/2?ttl=1h", b"v"), ("DELETE", "/kv/a/2", None),
+                ("POST", "/txn", {"then": [put, {"put": {"key": "a/3", "value": "v", "ttl": "1h"}}]}),
+                ("POST", "/txn", {"if": [{"key": "a/1", "value": "v"}], "then": [put],
+                                  "else": [{"get": {"prefix": "a/"}}, {"delete": {"prefix": "a/"}}]}),
+                ("POST", "/lock/a/lock?ttl=1h", b""), ("DELETE", "/kv/?prefix=a/", None)]
+    with OldCluster(2, conf="[cluster]\nidempotency_ttl = 1h\n") as cluster:
+        upgrade(cluster, cluster.nodes[0])
+        for nodes, request in itertools.product(itertools.permutations(cluster.nodes), requests):
+            once = {"Idempotency-Key": f"once{next(serial)}"}
+            first, second = (node.ask_settled(*request, once) for node in nodes)
+            assert first.status < 300 and second.status == first.status, (request, first.body, second.body)
+
+
 def the_old_release_restores_a_new_backup():
     with Cluster(1) as new, OldCluster(1) as old:
         wait_for(lambda: stores_compressed(new.leader(), "text", document(0)))
@@ -366,6 +381,7 @@ def main():
     tap, sessions, archive = Tap(), [], buckets.Archive()
     tap.run(the_releases_take_each_others_snapshots_and_history)
     tap.run(the_old_release_restores_a_new_backup)
+    tap.run(either_release_recognizes_a_request_that_the_other_has_answered)
     tap.run(adds_wait_for_the_last_upgrade_and_then_keep_the_old_release_out)
     for rules in ([], ["allow read a/"]):
         tap.run(a_new_member_without_a_mode_opens_no_old_cluster, rules)
