@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import os
 import socket
 import time
@@ -9,10 +10,10 @@ from typing import Callable
 
 from ._errors import Closed
 
-
-def now() -> float:
-    """Leases expire while this machine is suspended, which Linux's monotonic clock does not count."""
-    return time.clock_gettime(time.CLOCK_BOOTTIME) if hasattr(time, "CLOCK_BOOTTIME") else time.monotonic()
+# Leases expire while this machine is suspended, which Linux's monotonic clock does not count.
+now: Callable[[], float] = time.monotonic
+if hasattr(time, "CLOCK_BOOTTIME"):
+    now = functools.partial(time.clock_gettime, time.CLOCK_BOOTTIME)
 
 
 def shut_down(connection: socket.socket) -> None:
