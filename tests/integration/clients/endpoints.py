@@ -191,6 +191,12 @@ def test_an_error_names_the_proxy_that_causes_it():
         no_proxy="0.0.0.0")
     with nginx(other, limit="client_max_body_size 1;") as url:
         run("--endpoints", url, "put", "k", "long", code=9, says="client_max_body_size")
+    with nginx(other, limit="large_client_header_buffers 2 1k;") as url:
+        run("--endpoints", url, "get", "é" * 400, code=9, says="large_client_header_buffers")
+    # One proxy has the port of the endpoint, and libcurl does not know the scheme of the other.
+    for proxy in down, "unknown://127.0.0.1":
+        run("--endpoints", "http://" + afar(down), "count", code=6, says="the proxy in http_proxy", http_proxy=proxy,
+            no_proxy="", NO_PROXY="")
 
 
 def test_a_client_does_not_move_to_a_cluster_of_the_same_name():

@@ -42,6 +42,7 @@ def test_commands_succeed_within_the_default_timeout():
         subprocess.run(["mount", "--bind", resolver, "/etc/resolv.conf"], check=True)
         first = cluster.nodes[0]
         first.put("k", "v")
+        first.put("app/A", "1")
         names = ",".join(f"{node.name}.dkv.test:{node.port}" for node in cluster.nodes)
 
         def succeeds(endpoints, *words):
@@ -51,7 +52,8 @@ def test_commands_succeed_within_the_default_timeout():
 
         commands = [(names, "get", "k"), (names, "lock", "job", "--", "true"), (names, "status"),
                     (names, "watch", "--initial", "--count", "1", "k"), (first.url, "slowlog"),
-                    (f"n1.dkv.test:{first.port},127.0.0.1:1", "export")]
+                    (f"n1.dkv.test:{first.port},127.0.0.1:1", "export"), (names, "health"),
+                    (names, "run", "--stale", "app/", "--", "true")]
         with concurrent.futures.ThreadPoolExecutor(len(commands)) as threads:
             # A stall of a busy machine can use up the rest of the timeout.
             done = threads.map(lambda command: wait_for(lambda: succeeds(*command), str(command)), commands)
