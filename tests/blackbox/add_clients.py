@@ -18,7 +18,7 @@ from typing import Any
 from txn_clients import Client, record, run_until_ended, serial
 
 # The bounds are narrow, so that the clients often meet at them.
-BOUNDS: dict[str, dict[str, int]] = {"n/free": {}, "n/bounded": {"min": 0, "max": 10}}
+BOUNDS: dict[str, dict[str, int]] = {"n/free": {}, "n/bounded": {"min": 0, "max": 5}}
 ADDERS = 4
 
 
