@@ -38,7 +38,6 @@ nobase_dist_doc_DATA += docs/reference/backups.md
 nobase_dist_doc_DATA += docs/reference/cluster.md
 nobase_dist_doc_DATA += docs/reference/errors.md
 nobase_dist_doc_DATA += docs/reference/etcd-api.md
-nobase_dist_doc_DATA += docs/reference/helm-chart.md
 nobase_dist_doc_DATA += docs/reference/history.md
 nobase_dist_doc_DATA += docs/reference/http.md
 nobase_dist_doc_DATA += docs/reference/import-and-export.md
