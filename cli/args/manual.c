@@ -112,6 +112,33 @@ static void add_description(struct buf *to)
     add_text(to, "A command that destroys data asks first. Without a terminal it needs --yes.");
 }
 
+static void add_clusters(struct buf *to)
+{
+    static const char *const rules[] = {
+        "dkvctl shows its target before each question, and with each change of many keys, members "
+        "or access.",
+        "A command that it prints names the node that has answered, so it reaches the same cluster "
+        "from any shell. If that node is down, put in another. A token in DKVCTL_TOKEN is not "
+        "printed, so set that variable there too.",
+        "watch, lock, export and the commands that show a target stay with the cluster that they "
+        "began with, even if another has the same name. They skip other nodes with a warning. If "
+        "that cluster is rebuilt at an endpoint that they have used, watch --initial starts over, "
+        "and the others end with exit code 1. All end so if only another cluster of that name "
+        "answers for --timeout.",
+        "status exits with 5 if its endpoints answer for two clusters, or if one has another CA "
+        "than all members, or refuses a token that they accept.",
+        "bundle acts on a directory, so it refuses --config and --endpoints without --dir.",
+        "Under the lock of another cluster, dkvctl needs --config or --endpoints. The command of a "
+        "lock inherits variables but no flags, so select the cluster of both with DKVCTL_CONFIG."};
+
+    buf_add_text(to, ".SH SEVERAL CLUSTERS\n");
+    add_text(to, "These rules hold also without --cluster.");
+    for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
+        buf_add_text(to, ".PP\n");
+        add_text(to, rules[i]);
+    }
+}
+
 static void add_environment(struct buf *to)
 {
     static const char *const variables[][2] = {
@@ -158,6 +185,7 @@ void help_manual(struct buf *to)
     buf_add_text(to, ".SH GLOBAL FLAGS\n");
     for (int i = 0; i < FLAG_FIRST_LOCAL; i++)
         add_flag(to, &flags[i]);
+    add_clusters(to);
     add_environment(to);
     add_files(to);
     buf_add_text(to, ".SH EXIT STATUS\n");

@@ -85,6 +85,16 @@ def test_a_service_is_registered_only_while_it_runs():
     equal(keys("services/"), {})
 
 
+def test_a_command_gets_each_change() -> None:
+    with subprocess.Popen(["sh", "-c", "exec " + recipe("watch")], stdout=subprocess.PIPE, text=True) as watch:
+        try:
+            equal(watch.stdout.readline(), "delete: \n")
+            shell("dkvctl put config/motd hello")
+            equal(watch.stdout.readline(), "put: hello\n")
+        finally:
+            watch.terminate()
+
+
 def test_a_command_publishes_a_value_on_its_lease():
     put = re.search(r"`(dkvctl put --lease .*?)`", PAGES)[1]
     shell(f"dkvctl lock --ttl 10m published -- sh -c '{put.replace('DKVCTL_', 'DKV_')}'", 2)
