@@ -14,9 +14,9 @@ from bundles import DKVCTL, THREE, await_voters, bundle, init, install
 from nodes import PATIENCE_S, SRCDIR, WORK, Tap, equal, free_port, tests_of, wait_for
 
 PAGES = "".join(Path(SRCDIR, f"docs/{page}.md").read_text(encoding="utf-8")
-                for page in ("archive", "backup", "dkvctl", "etcd", "storage"))
+                for page in ("archive", "backup", "dkvctl", "etcd", "monitoring", "storage"))
 RECIPES = dict(re.findall(r"<!-- run: (\S+) -->\n```sh\n(.*?)```", PAGES, re.S))
-UNUSED = set(RECIPES) - {"cold-copy"}  # recovery_manual.sh runs that one.
+UNUSED = set(RECIPES) - {"cold-copy", "logs"}  # recovery_manual.sh and operator.sh run these.
 PROGRAMS = {
     "date": f'exec {shutil.which("date")} -d "$NOW" "$@"',
     "make": "echo >>reports",
@@ -152,6 +152,15 @@ def test_a_failed_backup_leaves_the_last_one():
     equal(contents("dkv.backup.gz"), before)
     shell(bundle("client", "--all", "etcdctl") +
           'etcdctl --user "backups:$(cat backups.token)" snapshot save etcd.backup')
+
+
+def test_a_second_run_keeps_the_token_of_prometheus() -> None:
+    script = recipe("scrape-token", "chown prometheus", f"chown {os.getuid()}")
+    shell(script)
+    before = contents("dkv.token")
+    assert before[0].startswith(b"dkv_") and is_private("dkv.token")
+    shell(script, 2)
+    equal(contents("dkv.token"), before)
 
 
 def test_a_key_comes_back_from_a_fetched_backup():
