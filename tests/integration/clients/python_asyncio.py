@@ -61,7 +61,7 @@ def cancelled_at(points, coroutine):
 
 
 async def use_a_lock(client):
-    async with client.lock("contended", ttl=TTL) as lock:
+    async with client.lock("contended", ttl=TTL, wait=PATIENCE_S) as lock:
         assert await client.txn([lock.condition], [])
 
 
