@@ -6,6 +6,7 @@ import threading
 from pathlib import Path
 
 from nodes import Cluster, Node, Tap, equal, tests_of, wait_for
+from users_lib import UsersCluster
 
 HOUR_MS = 3600_000
 CONF = "[log]\nrequests = yes\n[threads]\nworkers = 2\n"
@@ -86,6 +87,20 @@ def test_a_writer_renews_only_a_lease_that_holds_this_key_alone(cluster: Cluster
         equal([touch(node, key, token=writer) for _ in range(3)], [(403, "lease_not_owned")] * 3)
         assert left_ms(node, key) <= HOUR_MS
         renew_twice(node, key, token=owner)
+
+
+def test_a_user_who_may_only_write_keeps_a_lease_but_compares_nothing(_: Cluster) -> None:
+    with UsersCluster(1) as cluster:
+        node, gateway = cluster.nodes[0], cluster.gateway()
+        write(node, "session?ttl=1h")
+        gateway.add_user("writer", ("WRITE", b"session"))
+        gateway.enable()
+        token = gateway.login("writer").token
+        equal(touch(node, "session", token=token), (204, ""))
+        write(node, "session?lease=keep", token=token)
+        keep = {"then": [{"put": {"key": "session", "value": "y", "lease": "keep"}}]}
+        compare = {"if": [{"key": "session", "exists": True}], **keep}
+        equal([node.ask_settled("POST", "/txn", txn, token=token).status for txn in (keep, compare)], [200, 403])
 
 
 def test_the_header_is_absent_where_it_could_be_wrong(cluster: Cluster) -> None:
