@@ -78,6 +78,16 @@ static int plan(struct kv_machine *m, const struct kv_command *command)
     return DKV_OK;
 }
 
+/* The replica tells an expiry from a revocation by the last deadline that was reported. */
+static int expire(struct kv_machine *m, struct kv_lease_entry *entry)
+{
+    struct kv_lease overdue = entry->lease;
+
+    overdue.deadline_ms = 1;
+    machine__report_lease(m, &overdue);
+    return machine__end_lease(m, entry);
+}
+
 /* A lock is written too, or it would take the room of other leases when a partial entry is repeated. */
 static int shorten_lease(struct kv_machine *m, struct kv_lease_entry *entry, uint64_t downtime_ms)
 {
@@ -89,7 +99,7 @@ static int shorten_lease(struct kv_machine *m, struct kv_lease_entry *entry, uin
     else if (deadline_ms > downtime_ms && deadline_ms - downtime_ms >= m->next_state.clock_ms)
         machine__set_deadline(m, entry, deadline_ms - downtime_ms);
     else
-        return machine__end_lease(m, entry);
+        return expire(m, entry);
     return DKV_OK;
 }
 

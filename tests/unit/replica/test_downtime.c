@@ -10,6 +10,7 @@
 #include "kv/timer.h"
 #include "lease_clients.h"
 #include "replica/internal.h"
+#include "replica/lease/api.h"
 
 #define START_MS INT64_C(1800000000000)
 #define HOUR_MS  INT64_C(3600000)
@@ -147,6 +148,7 @@ static void test_all_of_many_keys_end_and_a_waiting_renewal_brings_none_back(voi
     replicas_run(all, MS(LATE_MS));
     assert_int_equal(status_of(&renewal), DKV_ENOENT);
     assert_int_equal(all->nodes[leader].replica->state.leases, 0);
+    assert_int_equal(lease__expired(all->nodes[leader].replica), 9 * KV_EXPIRE_MAX);
     assert_equal_states(all);
 }
 
