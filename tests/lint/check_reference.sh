@@ -54,14 +54,14 @@ c_files | grep '^core/' | xargs grep -l exposition_ | xargs grep -ohE '"(dkv|pro
     sort -u | diff - "$scratch/metrics" >>"$findings"
 lint_result "metrics.md lists the metrics of the source (<: missing, >: not served)"
 
-# Log events and some files have names like settings, and are literals in the source.
+# Log events, some files and a module of Python have names like settings.
 sections=$(cut -d . -f 1 "$scratch/defaults" | uniq | paste -s -d '|')
 {
     cut -d ' ' -f 1 "$scratch/defaults"
     grep -oE "[\"/]($sections)\.[a-z_]+\"" "$scratch/source" | tr -d '"/'
 } >"$scratch/known"
 grep -ohE "\`($sections)\.[a-z_]+[\` ]" README.md docs/*.md docs/reference/*.md | tr -d '` ' |
-    sort -u | grep -vE '\.(db|backup|json|yaml|pem)$' | grep -vxFf "$scratch/known" |
+    sort -u | grep -vE '\.(db|backup|json|yaml|pem|so)$|^http\.client$' | grep -vxFf "$scratch/known" |
     sed 's/$/ is no setting or event/' >>"$findings"
 lint_result "every setting that the manual names exists"
 lint_done
