@@ -21,7 +21,7 @@ struct backup_folder saver__folder(struct replica *r)
     struct backup_folder folder = {0};
     char identity[CLUSTER_IDENTITY_TEXT_SIZE];
 
-    /* A cluster has no identity while one of its members runs 0.2. */
+    /* A cluster with the data of 0.2 has no identity until it has adopted one. */
     if (cluster_identity_is_set(replica_identity(r)))
         cluster_identity_format(replica_identity(r), identity);
     else
