@@ -1,4 +1,4 @@
-"""Watches that are added to an open stream, on a follower that hears nothing from its peers for a moment."""
+"""Watches and transactions on a follower that hears nothing from its peers for a moment."""
 # needs: module:grpc module:etcd3 module:hpack
 import contextlib
 import itertools
@@ -7,8 +7,8 @@ import socket
 import threading
 import time
 
-from client import Grpc, etcd_error
-from grpc_cluster import GrpcCluster
+from client import Grpc, etcd_error, prefix
+from grpc_cluster import GrpcCluster, numbered
 from messages import pb
 from nodes import Tap, equal, free_port, tests_of, wait_for
 from raw import WINDOW_LARGE, Connection, framed
@@ -212,6 +212,25 @@ def test_a_compaction_spares_a_watch_that_was_confirmed_with_nothing_to_catch_up
             scene.send(create_request={"key": scene.key, "start_revision": scene.revision + 1})
         return scene.receive(2)
     expect([("created", 1), ("events", 1, b"new")], play)
+
+
+def test_a_compaction_spares_a_waiter_that_has_joined_a_long_queue() -> None:
+    def play(scene: Scene) -> object:
+        name = scene.key + b"/"
+        scene.root.call("Txn", success=[{"request_put": {"key": key}} for key in numbered(name, 40)])
+        holder = {**prefix(name), "sort_target": "CREATE", "sort_order": "ASCEND", "limit": 1}
+        join = pb.TxnRequest(success=[{"request_put": {"key": name + b"late"}}, {"request_range": holder}])
+        with scene.lag():
+            call = scene.connection.open("Txn", framed(join), headers={"token": cluster.token})
+            wait_for(lambda: scene.root.call("Range", key=name + b"late").count, "the waiter's key")
+            scene.root.call("DeleteRange", key=name + b"00000")
+            # Unlike etcd's Compact, this hides the revisions from every read that begins later.
+            equal(scene.leader.ask("POST", f"/compact?revision={scene.put(b'new')}").status, 200)
+        if scene.connection.finish(call).status().code != 0:
+            return call.status()
+        found = call.messages()[0].responses[1].response_range
+        return found.kvs[0].key.removeprefix(name), found.count
+    expect((b"00000", 41), play)
 
 
 def test_many_watches_start_after_those_of_a_client_that_has_left_are_freed():

@@ -8,7 +8,8 @@
 
 static void finish(struct service_txn *t, int status)
 {
-    service_unpin(t->op);
+    if (!t->keeps_pin || status != DKV_OK)
+        service_unpin(t->op);
     service__call_done(&t->done, t->op, status);
 }
 

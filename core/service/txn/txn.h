@@ -23,6 +23,7 @@ struct service_txn {
     enum service_consistency consistency; /* of a transaction without writes */
     bool is_unlock;    /* It passes the client's max_writes, if its key has the client's lease. */
     bool awaits_apply; /* A write ends only when this node has applied it, or has failed to. */
+    bool keeps_pin;    /* The front end goes on reading at result.revision, and then unpins. */
     /* Hears of one run, over several turns, when `result` has its branch and revision; NULL if
      * `result` is enough.  The count of a put is valid only with KV_OP_PREVIOUS. */
     const struct kv_txn_visitor *visitor;

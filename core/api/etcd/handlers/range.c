@@ -292,7 +292,12 @@ void range_read(struct rpc *rpc, Pb__RangeRequest *request, enum service_consist
     selection_init(&read->selection, request);
     if (request->revision > 0)
         read->revision = service_skip_unchanged(rpc->op.service, (uint64_t)request->revision);
-    if (read_goes_on(read, authorize(read)))
+    if (!read_goes_on(read, authorize(read)))
+        return;
+    /* Choosing a pinned revision again would fail if a compaction has hidden it meanwhile. */
+    if (request->revision <= 0 && read->revision != 0)
+        on_readable(&rpc->op, DKV_OK);
+    else
         service_await_revision(&rpc->op, read->revision,
                                is_future(read) ? SERVICE_LINEARIZABLE : consistency, on_readable);
 }

@@ -17,7 +17,7 @@ struct range_read {
     struct kv_range keys;
     void (*done)(struct range_read *read);
     size_t other_bytes; /* that the call holds beside this read */
-    uint64_t revision;  /* If the request names none, the caller may; 0: the newest. */
+    uint64_t revision;  /* If the request names none, one that is pinned; 0: the newest. */
 
     /* Results. */
     struct selection selection;

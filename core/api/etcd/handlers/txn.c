@@ -192,6 +192,7 @@ static void respond(struct rpc *rpc)
     struct evbuffer *response = message_buffer_new();
     Pb__Header header;
 
+    service_unpin(&rpc->op);
     add_block(response, &t->plan.root, has_succeeded(t),
               rpc_header(rpc, revision > 0 ? revision : 1, &header));
     rpc_send(rpc, NULL, response);
@@ -349,7 +350,7 @@ static void begin(struct rpc *rpc)
     t->visitor = (struct kv_txn_visitor){begin_step, take_record, end_step, t};
     t->request.txn.block = t->plan.root.kv;
     t->request.consistency = t->plan.is_serializable ? SERVICE_STALE : SERVICE_LINEARIZABLE;
-    t->request.awaits_apply = true;
+    t->request.awaits_apply = t->request.keeps_pin = true;
     t->request.visitor = &t->visitor;
     t->request.on_progress = on_progress;
     t->request.result_bytes_max = rpc->server->limits.response_bytes_max;
