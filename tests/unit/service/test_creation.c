@@ -50,8 +50,9 @@ static void on_searched(struct service_op *op, int status)
 
 static void begin_search(struct searcher *s, const char *prefix, struct creation_query query)
 {
-    *s = (struct searcher){.search = {.keys = {KV_RANGE_PREFIX, slice_of(prefix)}, .query = query},
-                           .status = DKV_PENDING};
+    *s = (struct searcher){
+        .search = {.keys = {.kind = KV_RANGE_PREFIX, .key = slice_of(prefix)}, .query = query},
+        .status = DKV_PENDING};
     caller_admit(&s->caller, "app");
     service_search_creation(&s->caller.op, &s->search, on_searched);
 }
