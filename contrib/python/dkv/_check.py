@@ -37,7 +37,7 @@ def check_identity(transport: Transport, node: Node, request: Request, answer: d
     known = transport.identity
     identity, generation = answer.get("identity", ""), known.generation
     # Such a node may become part of any cluster while it holds the request.
-    if identity is None and (known.accepted or (request.wait and not answer.get("revision"))):
+    if identity is None and (known.accepted or (request.is_long and not answer.get("revision"))):
         raise Failure("it has not founded or joined a cluster yet", False)
     if identity and not known.accepts(node, str(identity)):
         raise Failure("it belongs to another cluster of the same name than this client began with; if that has "

@@ -93,7 +93,7 @@ class Exchange:
 
     async def ask(self, connection: Connection, sent: float) -> Reply:
         node, request, timeout = self.node, self.request, self.timeout(self.request.wait)
-        if request.wait and request.turn:
+        if request.is_long and request.turn:
             request.turn.leave()
         response = await connection.ask(request.method, node.endpoint.path + request.target(),
                                         self.headers | request.headers, request.body, timeout)

@@ -144,14 +144,13 @@ class Feed(abc.ABC, Generic[T]):
         return True
 
     async def connect(self) -> bool:
-        request = Request(Kind.STREAM, "GET", "/watch", self.query | {"since": self.revision}, wait=SILENCE_SECONDS_MAX,
-                          waiter=self.waiter, is_upkeep=True, binding=self.binding)
+        request = Request(Kind.STREAM, "GET", "/watch", self.query | {"since": self.revision}, waiter=self.waiter,
+                          is_upkeep=True, binding=self.binding)
         # A rebuilt cluster issues the same revisions for other changes, so a new check must come first.
         if self.binding.generation is not None:
             request.doubted_at = now()
         try:
-            deadline = await self.transport.deadline(None) + SILENCE_SECONDS_MAX
-            self.lines = Lines(await call(self.transport, request, deadline))
+            self.lines = Lines(await call(self.transport, request, await self.transport.deadline(None)))
             return self.can_resume_at(self.lines)
         except Closed:
             pass

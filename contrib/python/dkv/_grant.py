@@ -35,7 +35,7 @@ class Grant:
 
     async def renew(self, deadline: float) -> None:
         request = Request(Kind.READ, "POST", f"/leases/{self.lease}/renew", attempt_timeout=min(self.ttl / 8, 2),
-                          is_upkeep=True, binding=self.ending.binding)
+                          is_upkeep=True, is_renewal=True, binding=self.ending.binding)
         self.expiry = (await call(self.transport, request, deadline)).sent + self.ttl
 
     async def keep_alive(self, holder: weakref.ref[object]) -> None:

@@ -19,6 +19,7 @@ from ._wait import Turn, Waiter
 TRANSIENT = {408, 429, 500, 502, 503, 504}
 # The code says that another cluster has, or may have, taken the place of the client's.
 REPLACED = "cluster_replaced"
+KEY_PARAMETERS = {"key", "prefix", "from", "to"}
 # A node of 0.10 refuses the requests that it does not know with these codes, and with these words in the detail.
 UNKNOWN_TO_OLDER_NODES = {
     "method_not_allowed": "",
@@ -37,8 +38,10 @@ class Kind(enum.Enum):
     UNREPEATABLE = enum.auto()  # This write takes none.
 
 
-def escape(value: object) -> str:
-    return urllib.parse.quote_from_bytes(value if isinstance(value, bytes) else to_bytes(str(value)), safe="")
+def escape(name: str, value: Any) -> str:
+    """str() would make a key of any object, and the wrong one of an enum's member."""
+    is_text = name in KEY_PARAMETERS or isinstance(value, (str, bytes))
+    return urllib.parse.quote_from_bytes(to_bytes(value if is_text else str(value)), safe="")
 
 
 @dataclass
@@ -55,6 +58,7 @@ class Request:
     # It keeps a lease, a lock or a watch going. So it is repeated after 401, which must be safe under another token,
     # and it does not queue behind the program's calls.
     is_upkeep: bool = False
+    is_renewal: bool = False  # It does not queue behind other upkeep either, because a delay would cost the lease.
     binding: Binding | None = None
     doubted_at: float = -math.inf  # Earlier checks of the cluster do not hold for it.
     turn: Turn | None = None  # It has the slot of the last attempt.
@@ -63,8 +67,13 @@ class Request:
     may_have_applied: bool = False
     checked_at: dict[Node, float] = field(default_factory=dict)  # These hold on other connections of this call.
 
+    @property
+    def is_long(self) -> bool:
+        """Whether it may keep its connection although the node is healthy."""
+        return bool(self.wait) or self.kind is Kind.STREAM
+
     def target(self) -> str:
-        query = "&".join([f"{name}={escape(value)}" for name, value in self.query.items() if value is not None])
+        query = "&".join([f"{name}={escape(name, value)}" for name, value in self.query.items() if value is not None])
         return f"{self.path}?{query}" if query else self.path
 
 

@@ -149,6 +149,30 @@ async def test_a_cancelled_read_of_a_watch_loses_no_change():
         equal(seen, revisions)
 
 
+async def test_calls_that_are_cancelled_early_leave_a_silent_node():
+    relays = Relay(node), Relay(node)
+    async with connect([relay.url for relay in relays]) as client:
+        await client.get("any")
+        silent, other = sorted(relays, key=lambda relay: -relay.connections)
+        silent.is_silent = True
+        # No attempt lasts long enough for the client's own timeout.
+        for _ in range(20):
+            if not other.connections:
+                with contextlib.suppress(asyncio.TimeoutError):
+                    await asyncio.wait_for(client.get("any"), 0.3)
+        assert other.connections
+
+
+async def test_a_renewal_does_not_queue_behind_requests_for_other_locks():
+    async with connect() as client, client.lease(TTL) as lease:
+        with contextlib.ExitStack() as slots:
+            for _ in range(100):
+                slots.callback(client._transport.slots["upkeep"].join().leave)
+            renewal = asyncio.create_task(lease._grant.renew(await client._transport.deadline(None)))
+            await until(renewal.done, "the renewal")
+        await renewal
+
+
 async def test_it_opens_no_file_and_resolves_no_name_on_the_loop():
     global blocking_calls
     with Cluster(1, tokens=True, tls=True) as secure:

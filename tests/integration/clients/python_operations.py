@@ -2,6 +2,7 @@
 # needs: module:h11
 # stages: main gcc
 import datetime
+import enum
 import inspect
 import json
 import random
@@ -146,6 +147,19 @@ def test_a_transaction_writes_no_key_that_other_calls_cannot_name():
         for key in "a\n", "\x7f", "\udcff\t":
             with raises(dkv.Error, code="bad_key"):
                 make(key)
+
+
+def test_prefixes_and_watched_keys_are_checked_as_keys_are():
+    key = enum.Enum("Key", {"MODE": "named/mode"}, type=str).MODE
+    since = client.put(key, "x") - 1
+    calls = [lambda name: len(client.list(name)), lambda name: client.count(start=name, end="named/n"),
+             lambda name: client.count("named/", end=name) + 1, lambda name: len(next(client.mirror(name))),
+             lambda name: len(next(client.watch(name, since=since)).events),
+             lambda name: len(next(client.watch(prefix=name, since=since)).events), client.delete_prefix]
+    for call in calls:
+        equal(call(key), 1)
+        with raises(TypeError, "not list"):
+            call(["named/mode"])
 
 
 def test_times_are_seconds_or_timedeltas():

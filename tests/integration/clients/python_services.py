@@ -63,6 +63,18 @@ def test_a_watch_resumes_on_another_node_and_raises_at_a_gap():
             next(changes)
 
 
+def test_a_watch_or_mirror_begins_within_the_timeout():
+    relays = Relay(node), Relay(node)
+    own = connect([relay.url for relay in relays])
+    own.get("any")
+    max(relays, key=lambda relay: relay.connections).is_silent = True
+    # A client that took this for the time of an answer would never end.
+    with mock.patch("dkv._feed.SILENCE_SECONDS_MAX", 6000):
+        equal(in_thread(lambda: next(own.mirror("timely/")))(), {})
+        with raises(dkv.Unavailable):
+            in_thread(Client(f"127.0.0.1:{free_port()}", timeout=0.2).watch)()
+
+
 def test_one_watch_or_mirror_is_closed_by_any_thread_or_by_being_dropped():
     relay = Relay(node)
     own = connect(relay.url)
