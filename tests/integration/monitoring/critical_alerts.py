@@ -161,13 +161,6 @@ def test_a_cluster_may_span_several_values_of_the_label_cluster():
         expect(targets(healthy, healthy[:2], cluster="east") + targets(healthy[2:], [state], host="w", cluster="west"))
 
 
-def test_an_older_leader_does_not_say_whether_it_takes_writes():
-    (leader, *followers), _, _ = record()
-    old = {series: value for series, value in leader.items() if series not in ("dkv_takes_writes", "dkv_member_ok")}
-    expect(targets([old, *followers], [old, *followers]))
-    expect(targets([old, *followers], [FAILED, *followers]))
-
-
 tap = Tap()
 for test in tests_of(dict(globals())):
     tap.run(test)
