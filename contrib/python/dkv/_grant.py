@@ -3,7 +3,7 @@ from __future__ import annotations
 
 import logging
 import os
-import weakref
+from collections.abc import Callable
 
 from ._cleanup import clean_up
 from ._errors import ConditionFailed, Error, LeaseLost
@@ -38,7 +38,7 @@ class Grant:
                           is_upkeep=True, is_renewal=True, binding=self.ending.binding)
         self.expiry = (await call(self.transport, request, deadline)).sent + self.ttl
 
-    async def keep_alive(self, holder: weakref.ref[object]) -> None:
+    async def keep_alive(self, holder: Callable[[], object]) -> None:
         while True:
             await self.transport.runtime.sleep(self.expiry - now() - self.ttl * 3 / 4, self.ended)
             if self.is_lost():
@@ -52,15 +52,14 @@ class Grant:
                 self.cause = str(error)
                 return
 
-    async def start(self, holder: object) -> None:
-        """It is renewed only while the holder exists, because nobody else could release it."""
+    async def start(self, holder: Callable[[], object]) -> None:
+        """It is renewed until `holder` returns None."""
         # After a wait, the holder cannot tell when the TTL began.
         if self.expiry - now() < self.ttl * 3 / 4:
             await self.renew(await self.transport.deadline(None))
         if self.is_lost():
             raise self.loss()
-        reference = weakref.ref(holder)
-        self.transport.runtime.spawn(lambda: self.keep_alive(reference), "lease", self.ended)
+        self.transport.runtime.spawn(lambda: self.keep_alive(holder), "lease", self.ended)
 
     async def release(self) -> bool:
         """Returns whether it had been lost before."""

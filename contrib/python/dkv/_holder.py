@@ -51,12 +51,16 @@ class Holder(abc.ABC):
     async def _enter(self) -> None:
         """Acquires it, or raises an error."""
 
+    @abc.abstractmethod
+    def _reference(self) -> Callable[[], object]:
+        """The renewals go on while this returns the holder."""
+
     async def _hold(self, take: Callable[[Event], Awaitable[Grant]]) -> None:
         """`take` gets a turn at the mutex, and returns only once that is set."""
         grant, turn = None, self._mutex.join()
         try:
             grant = await take(turn)
-            await grant.start(self)
+            await grant.start(self._reference())
             self._last, self._held[grant.pid] = grant, (grant, turn)
         except BaseException as cause:
             try:

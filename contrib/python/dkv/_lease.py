@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Callable
 
 from ._cleanup import clean_up, is_unsettled
 from ._cluster import Binding
@@ -42,6 +43,10 @@ class BaseLease(Holder):
     def id(self) -> str:
         """Keys that are written with `lease=lease.id` are deleted when the lease ends. Each use has a new id."""
         return self._grant.lease
+
+    def _reference(self) -> Callable[[], object]:
+        """A program may keep only the id, and its keys must stay."""
+        return lambda: self
 
     async def _enter(self) -> None:
         async def take(turn: Event) -> Grant:

@@ -4,6 +4,8 @@ from __future__ import annotations
 import math
 import os
 import socket
+import weakref
+from collections.abc import Callable
 
 from ._acquisition import Acquisition
 from ._data import Seconds, optional_seconds, seconds, to_bytes
@@ -36,6 +38,10 @@ class BaseLock(Holder):
     def locked(self) -> bool:
         """Whether this object holds the lock in this process. It does not ask the cluster."""
         return not self.lost
+
+    def _reference(self) -> Callable[[], object]:
+        """Nobody could release a lock that nothing refers to."""
+        return weakref.ref(self)
 
     async def _take_within(self, wait: float | None) -> None:
         until = math.inf if wait is None else now() + wait

@@ -13,6 +13,7 @@ import random
 import re
 import shutil
 import socket
+import weakref
 from pathlib import Path
 from unittest import mock
 
@@ -122,16 +123,19 @@ def test_a_mirror_starts_over_if_a_proxy_hides_the_identity():
     equal((next(states), watches[-1]), ({"hidden/a": b"x"}, b"0"))
 
 
-def test_a_lock_or_lease_that_nothing_refers_to_expires():
+def test_a_lock_that_nothing_refers_to_expires_but_a_lease_does_not():
     kept = client.lock("kept lock", ttl=600)
     kept.acquire()
 
     def drop():
-        lock, lease = client.lock("dropped/lock", ttl=1), client.lease(ttl=1)
         with contextlib.suppress(dkv.LeaseLost):
-            return lock.acquire() and lease.acquire() and client.put("dropped/leased", "x", lease=lease.id)
+            return client.lock("dropped/lock", ttl=1).acquire()
+    lease = client.lease(ttl=600)
+    lease.acquire()
+    lease = weakref.ref(getattr(lease, "inner", lease))
     wait_for(drop)
-    wait_for(lambda: gc.collect() >= 0 and not client.list("dropped/"), "the expiries")
+    wait_for(lambda: gc.collect() >= 0 and not client.list("dropped/"), "the expiry")
+    assert lease() and not lease().lost
     kept.release()
 
 
