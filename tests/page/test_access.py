@@ -1,7 +1,7 @@
 """The page over HTTPS, with access.mode = token."""
 from selenium.webdriver.common.keys import Keys
 
-from nodes import equal, wait_for
+from nodes import equal, quote, wait_for
 from test_keys import edit, save
 from test_layout import check_layout
 
@@ -275,4 +275,7 @@ def test_a_reader_sees_the_time_that_a_key_has_left(browser, cluster):
     browser.sign_in(make_token(node, "timer", "allow read timed/", "allow list timed/"))
     browser.expect("#key-expires", "in 2 h")
     node.ask_settled("DELETE", "/access/tokens/timer")
+    # A later scenario on this cluster expects no lease.
+    node.ask_settled("DELETE", "/kv/" + quote("timed/käse"))
+    wait_for(lambda: not node.ask_settled("GET", "/leases").json()["leases"], "the end of the key's lease")
     return "status of 401"
