@@ -1,6 +1,6 @@
 m4_include([m4/keep-core-dir.m4])
 AC_PREREQ([2.69])
-AC_INIT([dkv], [0.10.0])
+AC_INIT([dkv], [0.11.0])
 AC_CONFIG_SRCDIR([core/main.c])
 AC_CONFIG_AUX_DIR([build-aux])
 AC_CONFIG_MACRO_DIRS([m4])

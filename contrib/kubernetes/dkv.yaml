@@ -146,7 +146,7 @@ spec:
               app.kubernetes.io/name: dkv
       containers:
         - name: dkv
-          image: "dkv:0.10.0"
+          image: "dkv:0.11.0"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
@@ -352,7 +352,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: secrets
-          image: "dkv:0.10.0"
+          image: "dkv:0.11.0"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:

@@ -5,7 +5,7 @@
 %bcond_without rocksdb
 
 Name:           dkv
-Version:        0.10.0
+Version:        0.11.0
 Release:        1%{?dist}
 Summary:        Replicated key-value store with Raft and a REST API
 License:        Apache-2.0
@@ -138,6 +138,9 @@ systemctl try-restart dkvd
 %endif
 
 %changelog
+* Fri Jan 08 2027 dkv maintainers <dkv@example.org> - 0.11.0-1
+- See NEWS.md for the changes of this release.
+
 * Tue Jan 05 2027 dkv maintainers <dkv@example.org> - 0.10.0-1
 - See NEWS.md for the changes of this release.
 
