@@ -1,8 +1,6 @@
-"""Prints a Markdown table of small gets with the access log off and in a file, beside an older release.
+"""Prints a Markdown table of small gets with the access log off and in a file.
 
-usage: tests/python.sh tests/bench/access_log.py [--new PREFIX] [--rounds N] [--seconds S] OLD-PREFIX
-
-Without --new this build runs, which should have the optimization of the installed release.
+usage: tests/python.sh tests/bench/access_log.py [--build PREFIX] [--rounds N] [--seconds S]
 """
 # needs: h2load plugin:lmdb
 import argparse
@@ -68,11 +66,11 @@ def measure(node: EtcdNode, gets: Callable[[EtcdNode, float], float], seconds: f
     return Sample(rate, spent_us / count)
 
 
-def start(stack: contextlib.ExitStack, release: str, conf: str) -> EtcdNode:
+def start(stack: contextlib.ExitStack, build: str | None, conf: str) -> EtcdNode:
     cluster = EtcdCluster(1, "lmdb", conf, tokens=True)
     node, configuration = cluster.nodes[0], cluster.configuration
     cluster.configuration = lambda each: configuration(each).replace("format = text", "format = json")
-    node.start(release)
+    node.start(build)
     stack.callback(node.stop)
     wait_for(node.is_ready)
     rest_gets(node, 0.2, "--prefill")
@@ -81,22 +79,20 @@ def start(stack: contextlib.ExitStack, release: str, conf: str) -> EtcdNode:
 
 def main() -> None:
     parser = argparse.ArgumentParser()
-    parser.add_argument("old")
-    parser.add_argument("--new")
+    parser.add_argument("--build", metavar="PREFIX", help="an installed build to measure instead of this tree's")
     parser.add_argument("--rounds", type=int, default=21)
     parser.add_argument("--seconds", type=float, default=0.5)
     options = parser.parse_args()
     print("| API | node | gets a second | ratio | CPU time for a get, µs | ratio |\n|---|---|---|---|---|---|")
     with contextlib.ExitStack() as stack:
-        nodes = {"old release": start(stack, options.old, ""), "log off": start(stack, options.new, ""),
-                 "log in a file": start(stack, options.new, f"[log]\nrequests = yes\nfile = {LOG}")}
+        nodes = {"log off": start(stack, options.build, ""),
+                 "log in a file": start(stack, options.build, f"[log]\nrequests = yes\nfile = {LOG}")}
         for api, gets in ("REST", rest_gets), ("gRPC", grpc_gets):
             rounds = [{name: measure(node, gets, options.seconds) for name, node in nodes.items()}
                       for _ in range(options.rounds)]
             for name in nodes:
                 rate, cpu = (statistics.median(each[name][i] for each in rounds) for i in range(2))
-                ratios = [statistics.median(each[name][i] / each["old release"][i] for each in rounds)
-                          for i in range(2)]
+                ratios = [statistics.median(each[name][i] / each["log off"][i] for each in rounds) for i in range(2)]
                 print(f"| {api} | {name} | {rate:,.0f} | {ratios[0]:.2f} | {cpu:.2f} | {ratios[1]:.2f} |", flush=True)
 
 
