@@ -117,6 +117,8 @@ values_delete() {
     values_wants delete || return 0
     values_pause && wait_for 60 find_leader && read -r before _ < <(cluster_usage) &&
         instruct delete "$endpoint" || return 1
+    jq -e '.timed_out | not' <<<"$measured" >/dev/null ||
+        footnote "The delete of ${recorded_as:-$store} timed out in round $round, and then took effect."
     # The CPU time includes lmdb's commit, which begins once the writes have paused for a second.
     nap 1
     values_pause && read -r after _ < <(cluster_usage) &&

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"errors"
 	"flag"
 	"log"
 	"math/rand/v2"
@@ -14,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
@@ -103,12 +105,28 @@ func (v *valuesRun) deletePods(ctx context.Context, client *clientv3.Client) res
 		kept--
 	}
 	start := time.Now()
-	deleted := must(client.Delete(ctx, podPrefix, clientv3.WithPrefix())).Deleted
+	figures := result{"keys": float64(len(v.store.objects) - kept)}
+	if response, err := client.Delete(ctx, podPrefix, clientv3.WithPrefix()); errors.Is(err, rpctypes.ErrTimeout) {
+		figures["timed_out"] = 1
+		awaitDelete(ctx, client)
+	} else {
+		expect("deleted keys", int(must(response, err).Deleted), len(v.store.objects)-kept)
+	}
 	v.store.put(ctx, client, 0)
-	elapsed := time.Since(start)
-	expect("deleted keys", int(deleted), len(v.store.objects)-kept)
+	figures["seconds"] = time.Since(start).Seconds()
 	v.store.objects = v.store.objects[:kept]
-	return result{"keys": float64(deleted), "seconds": elapsed.Seconds()}
+	return figures
+}
+
+// awaitDelete follows a delete that has timed out, because etcd goes on applying it.
+func awaitDelete(ctx context.Context, client *clientv3.Client) {
+	for {
+		response, err := client.Get(ctx, podPrefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
+		if !errors.Is(err, rpctypes.ErrTimeout) {
+			expect("keys after the delete", must(response, err).Count, 0)
+			return
+		}
+	}
 }
 
 func (v *valuesRun) follow(instruction string) result {
