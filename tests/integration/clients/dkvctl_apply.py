@@ -403,6 +403,19 @@ def test_a_mistyped_exclusion_deletes_nothing(node):
     apply(node, "typo/", "A=1", "--prune", "--exclude", "secrets", says="1 to delete")
 
 
+def test_an_excluded_folder_may_be_empty(node):
+    first = json.loads(ctl(node, "put", "-o", "json", "early/A", "1").stdout)["revision"]
+    flags = ["--prune", "--exclude", "secrets/"]
+    apply(node, "early/", "A=1\nB=1\nC=1", *flags)
+    apply(node, "early/", "A=2\nC=1", *flags, says="1 to change, 1 to delete")
+    ctl(node, "revert", "--revision", str(first), "--prefix", "early/", "--exclude", "secrets/")
+    equal(values(node, "early/"), {b"early/A": b"1"})
+    for name, key in ("secrets/", "vault/db"), ("secrets/", "SECRETS_DB"), ("PASWORD", "PASSWORD"):
+        node.put("early/" + key, "1")
+        apply(node, "early/", "A=1", "--prune", "--exclude", name, code=2, says=f'not protect "early/{key}"')
+        ctl(node, "del", "early/" + key)
+
+
 def test_exclusions_are_whole_keys_without_a_prefix(node):
     flags, text = ["--exclude", "w/a", "--exclude", "w/ab/", "--exclude", "other"], "key,value\nw/aa,1\nw/ac,1\nw/a,1"
     result = ctl(node, "apply", *flags, "-", stdin=text, says="2 to create")
