@@ -31,6 +31,8 @@ def blocking(function: Callable[P, Coroutine[Any, Any, T]]) -> Callable[P, T]:
     @functools.wraps(function)
     def call(*args: P.args, **kwargs: P.kwargs) -> T:
         return run(function(*args, **kwargs))
+    # pickle finds a function by these names, which would otherwise lead to the coroutine.
+    call.__module__, call.__qualname__ = "dkv", "Client." + function.__name__
     return call
 
 

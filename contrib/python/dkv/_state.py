@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import bisect
 import itertools
-from typing import Any, ItemsView, Iterator, Mapping, ValuesView
+from typing import Any, ItemsView, Iterator, KeysView, Mapping, ValuesView
 
 WIDTH_MAX = 64
 # A leaf has sorted keys and their values. Any other node has its children, and the lowest key of each.
@@ -78,6 +78,9 @@ class State(Mapping[str, bytes]):
     def __len__(self) -> int:
         return self._size
 
+    def keys(self) -> KeysView[str]:
+        return Keys(self)
+
     def values(self) -> ValuesView[bytes]:
         return Values(self)
 
@@ -97,6 +100,11 @@ class State(Mapping[str, bytes]):
         return repr(self.copy())
 
 
+class Keys(KeysView[str]):
+    def __reversed__(self) -> Iterator[str]:
+        return reversed([*self])
+
+
 class Values(ValuesView[bytes]):
     """The inherited iterators would look each key up."""
     _mapping: State
@@ -104,12 +112,18 @@ class Values(ValuesView[bytes]):
     def __iter__(self) -> Iterator[bytes]:
         return self._mapping._column(1)
 
+    def __reversed__(self) -> Iterator[bytes]:
+        return reversed([*self])
+
 
 class Items(ItemsView[str, bytes]):
     _mapping: State
 
     def __iter__(self) -> Iterator[tuple[str, bytes]]:
         return zip(self._mapping, self._mapping.values())
+
+    def __reversed__(self) -> Iterator[tuple[str, bytes]]:
+        return reversed([*self])
 
 
 def state_of(values: dict[str, bytes]) -> State:

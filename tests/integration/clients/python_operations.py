@@ -215,6 +215,8 @@ def states_agree_with_dicts():
         equal([key in state for key in ("", "100", "z", 5)], [False, "100" in model, False, False])
     equal([state.copy(), state | {"z": b""}, {"z": b""} | state, eval(repr(state)), list(reversed(state))],
           [model, model | {"z": b""}, model | {"z": b""}, model, sorted(model, reverse=True)])
+    for view in state.keys(), state.values(), state.items():
+        equal(list(reversed(view)), list(view)[::-1])
 
 
 tap = Tap()
