@@ -362,9 +362,12 @@ static int check_old(struct http_head *head)
     if (head->chunked)
         return malformed(head, "HTTP/1.0 has no chunks");
     /* Its body would end with the connection, and what came of it could be half a value. */
-    if ((head->method == HTTP_PUT || head->method == HTTP_POST) && !head->has_length)
+    if (head->method == HTTP_PUT && !head->has_length)
         return refuse_head(&head->fault, 411, "length_required",
-                           "PUT and POST in HTTP/1.0 have a Content-Length");
+                           "PUT in HTTP/1.0 has a Content-Length");
+    /* nginx passes on a POST without a body so.  Whatever follows it must not pass for a request. */
+    if (head->method == HTTP_POST && !head->has_length)
+        head->close = true;
     return DKV_OK;
 }
 

@@ -95,6 +95,18 @@ def test_a_gateway_may_send_any_request_in_chunks(node):
     assert b"\r\n\r\nvalueHTTP" in answers and b"take no body" in answers, answers
 
 
+def test_nginx_may_pass_on_a_post_without_a_length(node):
+    node.put("hits", "1", "?ttl=1h")
+    lease = node.ask_settled("GET", "/kv/?prefix=hits").json()["items"][0]["lease"]
+    for request, status in (("POST /kv/hits?add=1", 200), ("POST /kv/hits?touch=1", 204),
+                            (f"POST /leases/{lease}/renew", 200), ("POST /lock/bare?ttl=1h", 200),
+                            ("PUT /kv/hits", 411)):
+        statuses, _ = exchange(node, f"{request} HTTP/1.0\r\nConnection: keep-alive\r\n\r\n",
+                               "DELETE /kv/hits HTTP/1.0\r\n\r\n")
+        equal(statuses, [status], request)
+    equal(node.get("hits"), b"2")
+
+
 def test_a_ticket_repeats_an_acquisition_and_a_lease_shares_the_lock(node):
     def acquire(query, headers=()):
         return node.ask_settled("POST", "/lock/" + query, None, headers)

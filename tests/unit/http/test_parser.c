@@ -152,9 +152,10 @@ static void test_an_old_client_needs_no_host_and_may_stay(void **state)
     assert_true(head.close);
     assert_accepted("PUT / HTTP/1.0\r\nContent-Length: 2\r\n\r\n");
     assert_accepted("DELETE / HTTP/1.0\r\n\r\n");
+    assert_accepted("POST / HTTP/1.0\r\nConnection: keep-alive\r\n\r\n");
+    assert_true(head.close);
     /* A body without a length would be lost. */
     assert_refused("PUT / HTTP/1.0\r\n\r\n", 411);
-    assert_refused("POST / HTTP/1.0\r\n\r\n", 411);
     assert_refused("PUT / HTTP/1.0\r\n" HOST "Transfer-Encoding: chunked\r\n\r\n", 400);
 }
 
