@@ -26,7 +26,7 @@ const struct command commands[] = {
      .summary = "Print the value of a key",
      .details = "A pipe or a file gets the exact bytes. On a terminal, control characters are "
                 "escaped. -o json adds the revision.",
-     .example = "dkvctl get config/logo > logo.png"},
+     .example = "dkvctl get config/logo > new.png && mv new.png logo.png"},
     {.name = "put", .operands = "KEY [VALUE]", .run = run_put,
      .flags = FLAGS(FLAG_IF_REVISION, FLAG_IF_ABSENT, FLAG_PUT_TTL, FLAG_LEASE),
      .summary = "Set a key",
@@ -179,7 +179,7 @@ const struct command commands[] = {
                 "the error names it and nothing is written. DIR must be new, empty or from an "
                 "export. CHECK runs with the new files in place. If it fails, the old ones come "
                 "back, and its exit code is the result.",
-     .example = "dkvctl export config/ > config.jsonl"},
+     .example = "dkvctl export config/ > new.jsonl && mv new.jsonl config.jsonl"},
     {.name = "import", .operands = "FILE", .run = run_import,
      .flags = FLAGS(FLAG_FORMAT, FLAG_ENCODING, FLAG_DRY_RUN, FLAG_IGNORE_ROOM, FLAG_ADD_PREFIX,
                     FLAG_COPY_LEASED),
