@@ -23,7 +23,6 @@ bool endpoint_of_member(const char *http, const char *peer, bool is_secure,
                         struct endpoint *endpoint_out);
 
 bool endpoint_is_secure(const struct endpoint *endpoint);
-long endpoint_port(const struct endpoint *endpoint);
 bool endpoint_has_path(const struct endpoint *endpoint);
 bool endpoint_is_loopback(const struct endpoint *endpoint);
 

@@ -23,7 +23,6 @@ struct attempts {
     /* The present attempt. */
     bool is_running;
     bool is_resolving;
-    long port;     /* to which it has begun to connect, or 0 */
     bool is_check; /* it sends GET /node instead of the request */
     uint64_t began_us;
     uint64_t due_us; /* when it begins, or has been silent for too long */

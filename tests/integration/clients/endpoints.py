@@ -195,8 +195,11 @@ def test_an_error_names_the_proxy_that_causes_it():
         run("--endpoints", url, "get", "é" * 400, code=9, says="large_client_header_buffers")
     # One proxy has the port of the endpoint, and libcurl does not know the scheme of the other.
     for proxy in down, "unknown://127.0.0.1":
-        run("--endpoints", "http://" + afar(down), "count", code=6, says="the proxy in http_proxy", http_proxy=proxy,
-            no_proxy="", NO_PROXY="")
+        for exempt in "", "other.test":
+            run("--endpoints", "http://" + afar(down), "count", code=6, says="the proxy in http_proxy",
+                http_proxy=proxy, no_proxy=exempt, NO_PROXY="")
+    run("--endpoints", "http://" + afar(down), "count", code=6, says="that dkvd runs", http_proxy=down,
+        no_proxy="other.test,0.0.0.0")
 
 
 def test_a_client_does_not_move_to_a_cluster_of_the_same_name():
