@@ -281,4 +281,6 @@ void conf_replace_port_zero(struct conf *conf, uint16_t (*choose)(const char *ho
 
     replace_port_zero(conf, &s->http.listen, &s->http.advertise, choose);
     replace_port_zero(conf, &s->etcd.listen, &s->etcd.advertise, choose);
+    if (s->metrics.listen.host != NULL && s->metrics.listen.port == 0)
+        set_port(conf, &s->metrics.listen, choose(s->metrics.listen.host));
 }

@@ -66,12 +66,19 @@ def test_the_log_names_the_port_that_port_0_has_got():
     has_etcd = "#define HAVE_ETCD" in Path(BUILDDIR, "config.h").read_text()
     for workers in (0, 2):
         log = Path(WORK, f"dev{workers}.log")
-        settings = ["http.listen=127.0.0.1:0", f"threads.workers={workers}", "log.format=json"]
-        settings += ["etcd.listen=127.0.0.1:0"] if has_etcd else []
+        settings = ["http.listen=127.0.0.1:0,127.0.0.2:0", "metrics.listen=127.0.0.1:0",
+                    f"threads.workers={workers}", "log.format=json"]
+        settings += ["etcd.listen=127.0.0.1:0,127.0.0.1:0"] if has_etcd else []
         Daemon([os.environ["TEST_DKVD"], "--dev", *(word for each in settings for word in ("--set", each))], str(log))
         started = wait_for(lambda: [json.loads(line) for line in log.read_text().splitlines(True)
                                     if '"node.started"' in line and line.endswith("\n")])[0]
-        for url in [f"http://{started['http']}/livez"] + ([started["etcd"] + "/version"] if has_etcd else []):
+        addresses = {*started["http_listen"].split(","), started["http"], started["metrics_listen"]}
+        urls = {f"http://{address}/livez" for address in addresses}
+        if has_etcd:
+            urls |= {f"http://{address}/version" for address in started["etcd_listen"].split(",")}
+            urls.add(started["etcd"] + "/version")
+        equal(len(urls), 5 if has_etcd else 3)
+        for url in urls:
             with urllib.request.urlopen(url) as answer:
                 equal(answer.status, 200)
         end_strictly()
