@@ -10,6 +10,7 @@ redis_sources = plugins/storage/redis/store.h \
     plugins/storage/redis/session.c plugins/storage/redis/session.h plugins/storage/redis/snapshot.c \
     plugins/storage/redis/state.c plugins/storage/redis/watch.c plugins/storage/redis/wire.c \
     plugins/storage/redis/wire.h \
+    plugins/storage/redis/aof.c plugins/storage/redis/aof.h \
     plugins/storage/redis/backlog.c plugins/storage/redis/backlog.h \
     plugins/storage/redis/claim.c plugins/storage/redis/claim.h \
     plugins/storage/redis/endpoint.c plugins/storage/redis/endpoint.h \

@@ -134,13 +134,8 @@ void claim_write_answer(const struct redis_store *store, struct wire *wire)
     wire_command(wire, "HDEL", store->claim_key, "asked", NULL);
 }
 
-void claim_release(struct redis_store *store)
+void claim_release(const struct redis_store *store, struct session *session)
 {
-    struct session session;
-
-    if (store_is_away(store) || session_open_store(&session, store) != DKV_OK)
-        return;
     freeReplyObject(
-        session_command(&session, "EVAL", release_script, "1", store->claim_key, store->process));
-    session_close(&session);
+        session_command(session, "EVAL", release_script, "1", store->claim_key, store->process));
 }

@@ -11,6 +11,6 @@ int claim_take(struct redis_store *store, struct session *session, struct dkv_er
 /* Writes the command that tells a newcomer that this process runs.  It is due every second. */
 void claim_write_answer(const struct redis_store *store, struct wire *wire);
 /* In close(); it blocks.  After a failure the next process only starts later. */
-void claim_release(struct redis_store *store);
+void claim_release(const struct redis_store *store, struct session *session);
 
 #endif

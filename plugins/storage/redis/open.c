@@ -3,6 +3,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "aof.h"
 #include "apply.h"
 #include "claim.h"
 #include "common/error.h"
@@ -21,6 +22,7 @@ static void store_free(struct redis_store *store)
         free(store->keys[i]);
     free(store->probe_key);
     free(store->claim_key);
+    free(store->aof_key);
     tls_close(store->tls);
     endpoint_free(&store->endpoint);
     if (store->apply != NULL)
@@ -55,7 +57,9 @@ static bool name_keys(struct redis_store *store, const char *cluster, const char
     }
     store->probe_key = join(prefix == NULL ? fallback : prefix, "dkv-probe");
     store->claim_key = join(prefix == NULL ? fallback : prefix, "process");
-    return is_whole && store->probe_key != NULL && store->claim_key != NULL;
+    store->aof_key = join(prefix == NULL ? fallback : prefix, "append-only");
+    return is_whole && store->probe_key != NULL && store->claim_key != NULL &&
+           store->aof_key != NULL;
 }
 
 static struct redis_store *store_new(const struct dkv_store_args *args)
@@ -226,6 +230,8 @@ static int open_at(struct redis_store *store, struct session *session, bool is_a
     if (status == DKV_OK)
         status = server_check_commands(store, session, err);
     if (status == DKV_OK)
+        status = aof_recall(store, session, err);
+    if (status == DKV_OK)
         status = find_content(store, session, is_anew, err);
     session_close(session);
     return status;
@@ -324,8 +330,13 @@ int redis_open(const struct dkv_store_args *args, struct dkv_store **store_out,
 void redis_close(struct dkv_store *base)
 {
     struct redis_store *store = store_of(base);
+    struct session session;
 
     watch_stop(store);
-    claim_release(store);
+    if (!store_is_away(store) && session_open_store(&session, store) == DKV_OK) {
+        aof_record(store, &session);
+        claim_release(store, &session);
+        session_close(&session);
+    }
     store_free(store);
 }

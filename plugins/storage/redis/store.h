@@ -68,6 +68,7 @@ struct redis_store {
     char *keys[KEY_COUNT];        /* with the prefix */
     char *probe_key;              /* never exists; for commands that test a permission */
     char *claim_key;              /* see claim.c */
+    char *aof_key;                /* see aof.h */
     char process[CLAIM_NAME_MAX]; /* the name of this one there */
     bool needs_short_replies;     /* client-output-buffer-limit is low, or may be */
     bool has_no_output_limit;     /* It is known to be 0. */
@@ -100,6 +101,7 @@ struct redis_store {
     uint64_t uncertain; /* index of a batch of which nobody knows whether it took effect; 0: none */
     bool is_full;
     bool has_info; /* the server allows INFO */
+    bool has_had_aof;
 };
 
 static inline struct redis_store *store_of(struct dkv_store *base)

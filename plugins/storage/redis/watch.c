@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "aof.h"
 #include "claim.h"
 #include "link.h"
 #include "lookup.h"
@@ -64,6 +65,7 @@ static void take_info(struct watch *watch, const char *info)
 {
     judge_memory(watch->store, info);
     judge_policy(watch, info);
+    aof_observe(watch->store, info);
     /* The probe does not find a replica that allows writes. */
     if (strcmp(info_get(info, "role").text, "slave") == 0)
         refuse(watch, "READONLY");

@@ -257,13 +257,13 @@ def test_redis_writes_its_files_again():
             assert "denies BGSAVE" in ctl(cluster, "purge", "--yes", code=1)
             redis("ACL", "SETUSER", "default", "+bgsave")
             # A former prefix is named, also among many keys, and those of others are not.
-            former = redis("KEYS", "*").split()
+            former, data = redis("KEYS", "*").split(), redis("KEYS", "*data").strip()
             redis("EVAL", "for i = 1, 25000 do redis.call('SET', i, '') end", "0")
-            redis("HSET", "other:data", "", redis("HGET", min(former), "").strip() + b"0")
+            redis("HSET", "other:data", "", redis("HGET", data, "").strip() + b"0")
             node.stop()
             cluster.conf += "prefix = second:\n"
             cluster.start()
-            assert f'prefix "{min(former).decode().removesuffix("data")}"' in ctl(cluster, "purge", "--yes", code=1)
+            assert f'prefix "{data.decode().removesuffix("data")}"' in ctl(cluster, "purge", "--yes", code=1)
             redis("UNLINK", *former)
             ctl(cluster, "purge", "--yes")
             equal(holders(files), set())

@@ -10,7 +10,7 @@ import tempfile
 from pathlib import Path
 
 from mixed_cluster import log_of, redis
-from nodes import PATIENCE_S, Cluster, Tap, equal, tests_of, wait_for
+from nodes import PATIENCE_S, Cluster, Tap, equal, free_port, tests_of, wait_for
 
 
 def outlast_an_empty_redis(starts_without_it):
@@ -93,6 +93,71 @@ def test_a_purge_rewrites_an_append_only_file_that_is_no_longer_in_use():
         node.put("password", "new")
         purge(node)
         assert not has_secret()
+
+
+def test_a_purge_remembers_an_append_only_file_of_which_redis_shows_nothing():
+    with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as server:
+        socket = folder + "/socket"
+
+        def cli(*words):
+            return subprocess.check_output(["redis-cli", "-s", socket, *words], text=True)
+
+        def files():
+            return [file for file in Path(folder).rglob("*") if file.is_file()]
+
+        def purge_value(old, new):
+            assert any(old in file.read_bytes() for file in files())
+            node.put("password", new)
+            purge(node)
+            assert not any(old in file.read_bytes() for file in files())
+
+        server.enter_context(redis(socket, "--appendonly", "yes", "--rdbcompression", "no"))
+        with Cluster(1, "redis", f'[storage "redis"]\nserver = {socket}') as cluster:
+            node = cluster.nodes[0]
+            node.put("password", "first-secret")
+            equal(node.get("password"), b"first-secret")
+            node.kill()
+            cli("CONFIG", "SET", "appendonly", "no")
+            cluster.start()
+            purge_value(b"first-secret", "second-secret")
+            # Without its dump, Redis comes back empty.
+            server.close()
+            os.unlink(socket)
+            os.unlink(folder + "/dump.rdb")
+            server.enter_context(redis(socket))
+            wait_for(lambda: "node.started" in log_of(node).partition("storage.lost")[2])
+            purge_value(b"second-secret", "third-secret")
+            node.stop()
+            server.close()
+            for file in socket, *files():
+                os.unlink(file)
+            server.enter_context(redis(socket))
+            cluster.start()
+            purge(node)
+            equal(files(), [])
+
+
+def test_a_purge_rewrites_the_dump_of_a_replica_that_an_empty_primary_has_cleared():
+    with node_on_redis() as (node, cli, dump), tempfile.TemporaryDirectory() as folder:
+        node.put("password", "leaked")
+        equal(node.get("password"), b"leaked")
+        cli("SAVE")
+        node.stop()
+        port, socket = str(free_port()), folder + "/socket"
+        os.rename(dump, folder + "/dump.rdb")
+        cli("FLUSHALL")
+        cli("CONFIG", "SET", "bind", "127.0.0.1", "port", port, "repl-diskless-sync-delay", "0")
+        with redis(socket, "--replicaof", "127.0.0.1", port, "--repl-diskless-load", "swapdb"):
+            wait_for(lambda: "state=online" in cli("INFO", "replication"))
+            cli("SET", "synced", "")
+            wait_for(lambda: subprocess.check_output(["redis-cli", "-s", socket, "KEYS", "*"]) == b"synced\n")
+            subprocess.check_output(["redis-cli", "-s", socket, "REPLICAOF", "NO", "ONE"])
+            os.rename(socket, dump.with_name("socket"))
+            node.start()
+            wait_for(lambda: log_of(node).count("node.started") == 2)
+            node.put("password", "new")
+            purge(node)
+            assert b"leaked" not in Path(folder, "dump.rdb").read_bytes()
 
 
 def test_a_purge_brings_back_no_dump_that_redis_has_deleted_after_a_sync():
