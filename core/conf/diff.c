@@ -31,8 +31,10 @@ static bool same_value(const struct conf *now, const struct conf *then, size_t i
 
     if (key->type == CONF_TYPE_BOOL)
         return *(const bool *)field(now, key) == *(const bool *)field(then, key);
+    /* An unset choice has the number of the first one, but not its meaning. */
     if (key->type == CONF_TYPE_CHOICE)
-        return *(const unsigned *)field(now, key) == *(const unsigned *)field(then, key);
+        return now->values[i].count == then->values[i].count &&
+               *(const unsigned *)field(now, key) == *(const unsigned *)field(then, key);
     if (key->type == CONF_TYPE_INT || key->type == CONF_TYPE_SIZE ||
         key->type == CONF_TYPE_DURATION)
         return *(const uint64_t *)field(now, key) == *(const uint64_t *)field(then, key);

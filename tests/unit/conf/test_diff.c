@@ -36,6 +36,7 @@ static void test_a_text_has_no_difference_to_itself(void **state)
 
     expect(*state, TEXT, TEXT, "");
     expect(*state, "[log]\nlevel = info\n", "[log]\n", "");
+    expect(*state, "[cluster]\nbootstrap = all\n", "[cluster]\n", "");
 }
 
 static void test_values_count_and_not_their_spelling(void **state)
@@ -54,6 +55,7 @@ static void test_what_is_reloadable_is_marked(void **state)
            "log.level! log.format log.slow_request!");
     expect(*state, "[threads]\napply = on\n", "[threads]\napply = off\n", "threads.apply");
     expect(*state, "[http]\nmax_connections = 5\n", "[http]\n", "http.max_connections");
+    expect(*state, "[access]\n", "[access]\nmode = off\n", "access.mode!");
 }
 
 static void test_lists_and_what_follows_from_others(void **state)
