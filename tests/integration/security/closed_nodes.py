@@ -285,6 +285,9 @@ def test_auth_enable_counts_as_closed_and_auth_disable_gives_no_consent():
         wait_for(lambda: not Path(second.path, "AUTH").exists())
         equal(anonymous(second), 401)
         wait_for(lambda: "access.needs_mode" in Path(second.path + ".log").read_text())
+        command = [os.environ["TEST_DKVCTL"], "--endpoints", second.url, "--user", "root", "auth", "status"]
+        wait_for(lambda: "until its access.mode is off" in subprocess.run(
+            command, env=os.environ | {"DKVCTL_PASSWORD": "secret"}, capture_output=True, text=True).stderr)
 
 
 def test_the_package_opens_no_data_and_removes_the_logs():
