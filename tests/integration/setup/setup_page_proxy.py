@@ -5,16 +5,18 @@ import re
 import subprocess
 from pathlib import Path
 
-from bundles import HTTP, THREE, admin, init, install, run_tests, running, until_done
+from bundles import HTTP, admin, init, install, run_tests, running, until_done
 from nodes import SRCDIR, equal, free_port
 
 
 def test_the_page_loads_and_writes():
-    init(THREE[0])
+    # In the certificate, this address follows ::1, as that of any other machine does.
+    init("n1=127.0.0.2")
     install("n1")
     port = free_port()
-    line = re.search(r"^socat .*", Path(SRCDIR, "docs/certificates.md").read_text(), re.M)[0]
-    line, count = re.subn(r"OPENSSL:[^,]*", f"OPENSSL:127.0.0.1:{HTTP}", line.replace("8080", str(port)))
+    page = Path(SRCDIR, "docs/certificates.md").read_text().replace("\\\n", "")
+    line = re.search(r"^socat .*", page, re.M)[0]
+    line, count = re.subn(r"OPENSSL:[^,]*", f"OPENSSL:127.0.0.2:{HTTP}", line.replace("8080", str(port)))
     equal(count, 1)
     running["proxy"] = subprocess.Popen(line.split(), stderr=subprocess.DEVNULL)
     origin, token = f"http://localhost:{port}", Path("prod/root.token").read_text().strip()
