@@ -101,8 +101,6 @@ on 1 rolling-restart
 
 : >"$work/n4.conf"
 manual_configure 4 new-node
-# The other members are open.
-sed -i 's/^mode .*/mode = off/' "$work/n4.conf"
 on 4 first-start
 expect_members "a new node asks to join" "$THREE n4:joining"
 on 1 add
