@@ -75,11 +75,19 @@ static void save(struct node *n)
     n->copy = host_save(n->host);
 }
 
+/* The node may have confirmed less since an earlier loss, while a leader still counts on more. */
+static void may_have_lost_entries(struct node *n)
+{
+    if (n->seen.kept.acked > n->seen.kept.had)
+        n->seen.kept.had = n->seen.kept.acked;
+    n->seen.kept.acked = 0;
+}
+
 void losses_put_back(struct node *n, struct host_copy *copy)
 {
     host_put_back(n->host, copy);
-    n->seen.kept.had = n->seen.kept.acked;
-    n->seen.kept.acked = n->seen.kept.vote_term = n->seen.kept.vote = 0;
+    may_have_lost_entries(n);
+    n->seen.kept.vote_term = n->seen.kept.vote = 0;
 }
 
 static void put_back(struct node *n)
@@ -180,13 +188,6 @@ static const uint8_t *choose_file(struct node *n, const char *folder, char path[
     (void)snprintf(path, PATH_BYTES, "%s/%s", folder,
                    files.name[world_chance(n->world, files.count)]);
     return fs_mem_bytes(n->host->fs, path, len_out);
-}
-
-static void may_have_lost_entries(struct node *n)
-{
-    if (n->seen.kept.acked > n->seen.kept.had)
-        n->seen.kept.had = n->seen.kept.acked;
-    n->seen.kept.acked = 0;
 }
 
 static void rot(struct node *n)
