@@ -21,11 +21,29 @@ static bool is_fenced_off(const struct replica *r, const struct request_barrier 
     return replica_is_fenced(r) && !barrier->ignores_fence;
 }
 
+/* The leader confirms reads of restored content only once it has deleted the expired keys. */
+static bool may_precede_restore(struct replica *r, const struct request_barrier *barrier)
+{
+    struct client_state *c = r->client;
+
+    if (c->base != r->state.base) {
+        c->base = r->state.base;
+        c->base_index = r->state.index;
+    }
+    return barrier->index < c->base_index;
+}
+
 /* A follower may learn of a fence only from the entries that the barrier waits for. */
 static void pass(struct replica *r, struct request_barrier *barrier)
 {
     if (hooks__ask(r, ADDON_AWAITS_CONTENT)) {
         complete(barrier, REQUEST_ERESTORING);
+        return;
+    }
+    if (may_precede_restore(r, barrier)) {
+        list_remove(&barrier->head.link);
+        list_push(&r->client->barriers_new, &barrier->head.link);
+        r->needs_turn = true;
         return;
     }
     barrier->revision = r->state.base + r->state.index;
@@ -64,18 +82,49 @@ static void expire(const struct replica *r, struct list *barriers, uint64_t now_
     }
 }
 
+/* The answer to a follower's last request serves its earlier ones too. */
+bool client__hold_read_request(struct replica *r, const struct raft_message *m)
+{
+    struct client_state *c = r->client;
+    size_t at = 0;
+
+    if (m->type != RAFT_MSG_READ_REQUEST || m->term != r->term || !lease__holds_requests(r))
+        return false;
+    while (at < c->held_requests_count && c->held_requests[at].from != m->from)
+        at++;
+    if (at < MEMBERS_MAX) { /* Any other is repeated by its sender. */
+        c->held_requests[at] = *m;
+        c->held_requests_count = max_u64(c->held_requests_count, at + 1);
+    }
+    return true;
+}
+
+static void release_read_requests(struct replica *r)
+{
+    struct client_state *c = r->client;
+
+    while (c->held_requests_count > 0) {
+        const struct raft_message *m = &c->held_requests[--c->held_requests_count];
+
+        (void)replica__step(r, &(struct raft_event){.type = RAFT_RECEIVE, .message = m});
+    }
+}
+
 void replica__ask_reads(struct replica *r)
 {
+    bool is_held = lease__holds_requests(r);
     SCRATCH struct raft_event event;
     struct read_batch *batch;
 
     if (replica_is_fenced(r))
         refuse_fenced(r);
+    if (!is_held)
+        release_read_requests(r);
     if (r->lacks_content || r->is_damaged) { /* another node has it */
         expire(r, &r->client->barriers_new, UINT64_MAX, DKV_EUNAVAIL);
         return;
     }
-    if (list_is_empty(&r->client->barriers_new) || r->leader == 0 ||
+    if (list_is_empty(&r->client->barriers_new) || r->leader == 0 || is_held ||
         r->now_us < r->client->reads_pause_us || identity__must_wait(r))
         return;
     batch = xmalloc(sizeof(*batch));

@@ -37,8 +37,13 @@ bool lease__may_exist(const struct replica *r);
 uint64_t lease__clock_ms(const struct replica *r);
 
 /* downtime.c */
-/* The age of this backup will count once the entry is applied. */
+/* The age of this backup will count once the entry is applied.  The time 0 is an unknown one. */
 void lease__restore_proposed(struct replica *r, raft_index index, uint64_t backup_time_s);
+/* On any node, so that the next leader can count the age if this one fails before it does. */
+void lease__restored(struct replica *r, uint64_t backup_time_s);
+/* This node leads, and may have keys whose time has passed in a downtime.  Until they are deleted,
+ * it must confirm no read and propose no write. */
+bool lease__holds_requests(const struct replica *r);
 
 /* renewals.c */
 /* The leader's module keeps the renewal until it answers it or hands it back to the client module. */

@@ -54,7 +54,9 @@ static void set_deadline(struct replica *r, const struct kv_deadline *deadline)
 
     lease__prepare_table(r, &s->timers);
     node = timers_set(&s->timers, &deadline->timer, deadline->deadline_ms, deadline->ttl_ms);
+    s->aging -= lease__counts_downtime(node);
     node->use = (uint8_t)deadline->use;
+    s->aging += lease__counts_downtime(node);
     if (s->timers.count > count && due_ms > deadline->deadline_ms && lease__is_current(r))
         timers_postpone(&s->timers, node, due_ms);
 }
@@ -73,6 +75,7 @@ static void note(struct replica *r, const struct kv_deadline *deadline)
         return;
     if (node->timer.kind == KV_TIMER_LEASE && node->deadline_ms < r->state.clock_ms)
         r->lease->expired++;
+    r->lease->aging -= lease__counts_downtime(node);
     timers_remove(t, node);
 }
 
@@ -117,6 +120,7 @@ void lease__take_report(struct replica *r, struct kv_deadlines *report)
     s->awaits_report = false;
     if (report->replaces_all) {
         timers_clear(&s->timers);
+        s->aging = 0;
         kv_deadlines_fini(&s->backlog);
         s->backlog = *report;
         s->backlog_at = 0;

@@ -45,6 +45,7 @@ void lease__check(const struct replica *r)
                (list_is_empty(&s->renewals) && list_is_empty(&s->entry_rounds) &&
                 list_is_empty(&s->batches)));
     dkv_assert(s->backlog_at <= s->backlog.bytes.len);
+    dkv_assert(s->aging <= s->timers.count);
 }
 
 void lease__role_changed(struct replica *r)
@@ -75,6 +76,7 @@ void lease__begin_turn(struct replica *r)
 {
     r->lease->has_had_leader |= r->leader != 0 && r->state.term == r->term;
     lease__read_backlog(r);
+    lease__watch_downtime(r);
     lease__age_memory(r);
     lease__collect(r);
 }

@@ -29,6 +29,8 @@ uint64_t time__wall_us(const struct replica *r);
 
 /* The time that has passed since a logged one at least, even if one clock is wrong or was wrong. */
 uint64_t time__passed_since_ms(const struct replica *r, uint64_t from_ms);
+/* The same, or what the latest known clock says if a further one could confirm that. */
+uint64_t time__may_have_passed_ms(const struct replica *r, uint64_t from_ms);
 /* Whether the known clocks are too few to outvote a wrong one, and a further member could decide. */
 bool time__lacks_a_clock(const struct replica *r);
 /* Whether that is so, and one of them is later than this time. */

@@ -3,14 +3,19 @@
 A long stop of three nodes is a restart with all clocks ahead.
 """
 # needs: plugin:lmdb cc
+import contextlib
+import http.client
 import json
 import os
+import shutil
 import time
 import unittest.mock
+from concurrent.futures import ThreadPoolExecutor
 
 import dkvctl
 from clocks import HOUR_S, YEAR_S, shifted_clock
-from nodes import Cluster, Node, Tap, equal, tests_of, wait_for
+from etcd_cluster import EtcdCluster, EtcdNode
+from nodes import PATIENCE_S, Cluster, Node, Tap, equal, tests_of, wait_for
 
 CONF = "[raft]\nelection_timeout = 1s\n"
 HELD = "lock", "granted"
@@ -70,15 +75,73 @@ def test_three_nodes_count_a_stop_and_a_backup_and_outvote_one_clock() -> None:
         equal(round(left_s(node, "granted") / HOUR_S), 1)
 
 
+def etcd_count(node: EtcdNode) -> int:
+    def attempt() -> list[int]:
+        with contextlib.closing(http.client.HTTPConnection(node.etcd, timeout=PATIENCE_S)) as connection:
+            connection.request("POST", "/v3/kv/range", json.dumps({"key": "Y29kZQ=="}))
+            response = connection.getresponse()
+            return [int(json.load(response).get("count", 0))] if response.status == 200 else []
+    return wait_for(attempt, "an answer to a range")[0]
+
+
+ASSERT_ABSENT = (
+    lambda node: equal(node.get("code"), None),
+    lambda node: equal(node.ask_settled("GET", "/kv/?prefix=code").json()["items"], []),
+    lambda node: equal(etcd_count(node), 0),
+    lambda node: equal(node.ask_settled("POST", "/kv/code?touch=1").status, 404),
+    lambda node: equal(node.ask_settled("PUT", "/kv/code?lease=keep", "other").status, 404),
+    lambda node: equal(node.ask_settled("POST", "/txn", {
+        "if": [{"key": "code", "exists": True}], "then": [{"delete": {"key": "used"}}]}).json()["succeeded"], False))
+
+
+def assert_first_requests_miss_the_code(cluster: Cluster) -> None:
+    """The requests wait for the election."""
+    with ThreadPoolExecutor(len(cluster.nodes) * len(ASSERT_ABSENT)) as pool:
+        requests = []
+        for node in cluster.nodes:
+            with unittest.mock.patch.dict(os.environ, shifted_clock(2 * HOUR_S)):
+                node.start()
+            wait_for(node.listens)
+            requests += [pool.submit(check, node) for check in ASSERT_ABSENT]
+        for request in requests:
+            request.result()
+    equal(cluster.leader().get("session"), b"cart")
+
+
+def test_no_request_finds_an_expired_key_after_a_stop_a_restore_or_a_start_from_a_backup() -> None:
+    with EtcdCluster(3, "lmdb", CONF) as cluster:
+        fill(cluster.leader())
+        backup = cluster.directory + "/backup"
+        dkvctl.run(cluster.nodes, "snapshot", "save", backup)
+        cluster.stop()
+        assert_first_requests_miss_the_code(cluster)
+
+        with ThreadPoolExecutor() as pool:
+            restore = pool.submit(dkvctl.run, cluster.nodes, "snapshot", "restore", "--yes", "--end-locks", backup)
+            while not restore.done():
+                equal([node.get("code") for node in cluster.nodes], [None] * 3)
+            restore.result()
+        equal([node.get("code") for node in cluster.nodes], [None] * 3)
+
+        cluster.stop()
+        for node in cluster.nodes:
+            shutil.rmtree(node.path)
+        cluster.conf += f"[backup]\nrestore_from = {backup}\n"
+        assert_first_requests_miss_the_code(cluster)
+
+
 def test_a_single_node_counts_a_stop_but_does_not_believe_a_clock_that_was_set() -> None:
     with Cluster(1, "lmdb", CONF) as cluster:
         node = cluster.leader()
         fill(node)
         wait_for(lambda: os.path.exists(node.path + "/CLOCK"))
         before_s = left_s(node, "code") - left_s(node, "granted")
+        node.put("brief", "", "?ttl=2s")
         node.kill()
         time.sleep(4)
-        cluster.start()
+        node.start()
+        wait_for(node.listens)
+        equal(node.get("brief"), None)
         wait_for(lambda: left_s(node, "code") - left_s(node, "granted") < before_s - 2, "the counted stop")
         for shift_s in YEAR_S, 0, -2 * HOUR_S, 0:
             equal(hours_left(restart(cluster, shift_s)), [1, 5, 1, 1])

@@ -296,6 +296,12 @@ tests_unit_replica_test_etcd_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/replica/test_downtime
 tests_unit_replica_test_downtime_SOURCES = tests/unit/replica/test_downtime.c \
-    tests/unit/replica/lease_clients.h $(replica_world)
+    tests/unit/replica/downtime_fixture.h tests/unit/replica/lease_clients.h $(replica_world)
 tests_unit_replica_test_downtime_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_downtime_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/replica/test_downtime_requests
+tests_unit_replica_test_downtime_requests_SOURCES = tests/unit/replica/test_downtime_requests.c \
+    tests/unit/replica/downtime_fixture.h tests/unit/replica/lease_clients.h $(replica_restores)
+tests_unit_replica_test_downtime_requests_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
+tests_unit_replica_test_downtime_requests_LDADD = $(UNIT_LIBS)

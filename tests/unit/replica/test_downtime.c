@@ -2,108 +2,11 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
-#include <stdio.h>
-#include <string.h>
 
 #include <cmocka.h>
 
-#include "kv/timer.h"
-#include "lease_clients.h"
-#include "replica/internal.h"
+#include "downtime_fixture.h"
 #include "replica/lease/api.h"
-
-#define START_MS INT64_C(1800000000000)
-#define HOUR_MS  INT64_C(3600000)
-
-enum { TTL_MS = 60000, DOWN_MS = 20000, SLACK_MS = 2500, KEY_SIZE = 16, PER_TXN = 50 };
-enum { OF_KEY = 1, OF_LOCK, GRANTED, FURTHER };
-
-static int64_t errors_ms[REPLICAS_MAX];
-static struct replicas *all;
-
-static uint64_t read_clock(void *error_ms)
-{
-    return (uint64_t)(START_MS + *(int64_t *)error_ms) * 1000 + all->now_us;
-}
-
-static void configure(struct replicas *replicas, uint32_t n, struct replica_config *config)
-{
-    (void)replicas;
-    config->wall_clock_us = read_clock(&errors_ms[n]);
-    config->backup_host = (struct backup_host){.wall_clock_us = read_clock, .ctx = &errors_ms[n]};
-}
-
-static void stop_for(uint64_t down_ms)
-{
-    for (uint32_t n = 0; n < all->count; n++) {
-        if (all->nodes[n].replica != NULL)
-            replicas_kill(all, n);
-    }
-    replicas_set_clock(all, all->now_us + MS(down_ms));
-}
-
-static uint32_t start(uint32_t count)
-{
-    uint32_t leader;
-
-    for (uint32_t n = 0; n < count; n++)
-        replicas_start(all, n);
-    leader = replicas_leader(all);
-    replicas_run(all, MS(LATE_MS));
-    return leader;
-}
-
-static uint32_t begin(void **state)
-{
-    all = *state;
-    all->adapt = configure;
-    memset(errors_ms, 0, sizeof(errors_ms));
-    stop_for(0);
-    return start(all->count);
-}
-
-/* Each lease gets one key.  With `is_lock` the transaction has the condition of a lock. */
-static void put_keys(uint32_t n, uint64_t first, uint32_t count, bool is_lock)
-{
-    struct kv_condition absent = {.target = KV_TARGET_EXISTS, .relation = KV_LESS, .number = 1};
-    struct kv_txn_op ops[2 * PER_TXN];
-    char keys[PER_TXN][KEY_SIZE];
-    struct client_write w;
-
-    for (size_t i = 0; i < count; i++) {
-        ops[2 * i] = grant_of(first + i, TTL_MS);
-        ops[2 * i].flags = KV_GRANT_UNTIL_EMPTY;
-        ops[2 * i + 1] = put_of(first + i);
-        ops[2 * i + 1].range.key = absent.range.key = (struct dkv_slice){
-            keys[i], (size_t)snprintf(keys[i], KEY_SIZE, "k%u", (unsigned)(first + i))};
-    }
-    ask_txn(all, n, &w,
-            &(struct kv_txn){.block = {.conditions = &absent,
-                                       .condition_count = is_lock,
-                                       .then_ops = ops,
-                                       .then_count = 2 * count}});
-    replicas_settle(all);
-    assert_answer(&w, DKV_OK);
-}
-
-/* Returns until when the lease must live. */
-static uint64_t put_key(uint32_t n)
-{
-    put_keys(n, OF_KEY, 1, false);
-    return all->now_us + MS(TTL_MS);
-}
-
-/* These nodes do not remember the version of a member that is down, unless the state shows it. */
-static uint32_t begin_with_version_8(void **state)
-{
-    uint32_t leader;
-
-    put_keys(begin(state), FURTHER, 1, false);
-    stop_for(DOWN_MS);
-    leader = start(all->count);
-    assert_true(all->nodes[leader].replica->state.needs_version_8);
-    return leader;
-}
 
 static void test_a_stop_counts_for_a_key_but_not_for_a_lock_or_a_grant(void **state)
 {
@@ -184,11 +87,14 @@ static void test_one_wrong_clock_ends_no_key(void **state)
 static void test_a_clock_that_was_behind_ends_no_key_when_it_is_set(void **state)
 {
     uint64_t end_us;
+    uint32_t leader;
 
     (void)begin_with_version_8(state);
     stop_for(HOUR_MS);
     errors_ms[0] = -HOUR_MS;
-    end_us = put_key(start(2));
+    leader = start(2);
+    replicas_run(all, MS(SLACK_MS));
+    end_us = put_key(leader);
     stop_for(0);
     errors_ms[0] = 0;
     assert_ends(all, start(3), OF_KEY, end_us, TTL_MS);

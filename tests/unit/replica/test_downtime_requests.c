@@ -1,0 +1,342 @@
+/* Requests wait for the deletion of keys that have expired in a downtime, and for nothing else. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "downtime_fixture.h"
+#include "replica/space.h"
+#include "restores.h"
+
+struct reader {
+    struct request_barrier barrier;
+    uint32_t node;
+    bool is_done;
+    uint64_t leases; /* that its node had when it passed */
+};
+
+static void on_read(struct request *request)
+{
+    struct reader *reader = container_of(request, struct reader, barrier.head);
+
+    reader->is_done = true;
+    reader->leases = all->nodes[reader->node].replica->state.leases;
+}
+
+static void ask_read(struct reader *reader, uint32_t n)
+{
+    *reader =
+        (struct reader){.barrier.head = {.kind = REQUEST_BARRIER, .done = on_read}, .node = n};
+    replica_ask(all->nodes[n].replica, &reader->barrier.head);
+}
+
+static void assert_read(const struct reader *reader, uint64_t leases)
+{
+    assert_true(reader->is_done);
+    assert_int_equal(reader->barrier.head.status, DKV_OK);
+    assert_int_equal(reader->leases, leases);
+}
+
+/* No time passes. */
+static void assert_reads_at_once(uint32_t n, uint64_t leases)
+{
+    struct reader reader;
+
+    ask_read(&reader, n);
+    replicas_settle(all);
+    assert_read(&reader, leases);
+}
+
+/* The write creates the key of OF_KEY, unless that exists. */
+static void assert_first_requests_find(uint32_t running, uint64_t leases)
+{
+    struct reader readers[REPLICAS_MAX];
+    struct client_write w;
+
+    for (uint32_t n = 0; n < running; n++) {
+        replicas_start(all, n);
+        ask_read(&readers[n], n);
+    }
+    replicas_create(all, 0, &w, "k1", "again");
+    (void)replicas_leader(all);
+    replicas_run(all, MS(LATE_MS));
+    for (uint32_t n = 0; n < running; n++)
+        assert_read(&readers[n], leases);
+    assert_answer(&w, DKV_OK);
+    assert_int_equal(kv_result_outcome(&w.write.result), KV_OUTCOME_CREATED);
+}
+
+static void test_no_waiting_request_finds_a_key_that_has_ended_in_a_stop(void **state)
+{
+    uint32_t leader = begin(state);
+
+    (void)put_key(leader);
+    put_keys(leader, OF_LOCK, 1, true);
+    stop_for(HOUR_MS);
+    assert_first_requests_find(all->count, 1);
+}
+
+static void test_requests_do_not_wait_for_a_member_that_is_down(void **state)
+{
+    (void)put_key(begin_with_version_8(state));
+    stop_for(HOUR_MS);
+    assert_first_requests_find(2, 0);
+}
+
+static void test_requests_wait_briefly_for_a_deciding_clock(void **state)
+{
+    struct reader reader;
+    uint32_t leader;
+
+    (void)put_key(begin_with_version_8(state));
+    stop_for(HOUR_MS);
+    errors_ms[0] = -2 * HOUR_MS;
+    ask_read(&reader, start(2));
+    replicas_run(all, MS(SLACK_MS));
+    assert_read(&reader, 2);
+
+    stop_for(0);
+    errors_ms[0] = 0;
+    (void)put_key(start(3));
+    stop_for(HOUR_MS);
+    errors_ms[0] = -2 * HOUR_MS;
+    leader = start(2);
+    ask_read(&reader, leader);
+    replicas_run(all, MS(LATE_MS));
+    replicas_start(all, 2);
+    replicas_run(all, MS(LATE_MS));
+    assert_read(&reader, 0);
+}
+
+/* The key that ends is the first in the table, which one round does not reach. */
+static void test_requests_wait_for_the_ended_of_many_keys_and_the_others_age_too(void **state)
+{
+    enum { OTHERS = 9 * KV_EXPIRE_MAX };
+    uint32_t leader = begin(state);
+    uint64_t end_us;
+
+    (void)put_key(leader);
+    replicas_run(all, MS(DOWN_MS));
+    for (uint64_t lease = FURTHER; lease < FURTHER + OTHERS; lease += PER_TXN)
+        put_keys(leader, lease, PER_TXN, false);
+    end_us = all->now_us + MS(TTL_MS);
+    stop_for(TTL_MS - DOWN_MS / 2);
+    assert_first_requests_find(all->count, OTHERS);
+    assert_ends(all, replicas_leader(all), FURTHER, end_us, SLACK_MS);
+}
+
+static void test_reads_go_on_while_the_log_has_no_room_for_a_delete(void **state)
+{
+    static char value[20001];
+    struct client_write w = {0};
+
+    (void)put_key(begin(state));
+    memset(value, 'x', sizeof(value) - 1);
+    fs_mem_set_capacity(all->nodes[0].fs, 1);
+    all->nodes[0].is_sync_failing = true;
+    for (int i = 0; w.write.head.status != DKV_ENOSPC; i++) {
+        assert_true(i < 400);
+        replicas_write(all, 0, &w, "large", value);
+        replicas_settle(all);
+    }
+    stop_for(HOUR_MS);
+    assert_reads_at_once(start(1), 1);
+    assert_true(replica__lacks_reserve(all->nodes[0].replica));
+    fs_mem_set_capacity(all->nodes[0].fs, UINT64_MAX);
+    assert_ends(all, 0, OF_KEY, all->now_us, SLACK_MS);
+}
+
+/* Gives a follower of a leader that has committed its first entry, and cannot apply it. */
+static uint32_t elect_with_slow_storage(void)
+{
+    uint32_t leader;
+
+    for (uint32_t n = 0; n < all->count; n++)
+        all->nodes[n].is_storage_slow = true;
+    leader = replicas_leader(all);
+    for (uint32_t n = 0; n < all->count; n++)
+        all->nodes[n].is_storage_slow = n == leader;
+    return all->nodes[(leader + 1) % 3].replica != NULL ? (leader + 1) % 3 : (leader + 2) % 3;
+}
+
+static void test_reads_do_not_wait_after_a_failover(void **state)
+{
+    uint32_t leader = begin(state);
+
+    (void)put_key(leader);
+    replicas_kill(all, leader);
+    assert_reads_at_once(elect_with_slow_storage(), 1);
+}
+
+static void test_reads_do_not_wait_where_no_key_has_a_ttl(void **state)
+{
+    grant(all, begin(state), GRANTED, TTL_MS);
+    stop_for(HOUR_MS);
+    for (uint32_t n = 0; n < all->count; n++)
+        replicas_start(all, n);
+    replicas_run(all, MS(LATE_MS));
+    assert_reads_at_once(elect_with_slow_storage(), 1);
+}
+
+static void test_the_heir_of_a_leader_whose_storage_hangs_ends_the_key(void **state)
+{
+    struct reader reader;
+    uint32_t follower;
+
+    (void)put_key(begin(state));
+    stop_for(HOUR_MS);
+    for (uint32_t n = 0; n < all->count; n++)
+        replicas_start(all, n);
+    follower = elect_with_slow_storage();
+    ask_read(&reader, follower);
+    replicas_run(all, MS(DOWN_MS));
+    assert_true(reader.is_done && (reader.barrier.head.status != DKV_OK || reader.leases == 0));
+    assert_reads_at_once(follower, 0);
+}
+
+static void save(uint32_t n, struct buf *file)
+{
+    struct client_backup c = {0};
+
+    while (!c.request.is_last)
+        assert_int_equal(restores_read_piece(all, n, &c, file), DKV_OK);
+}
+
+/* The cluster then has no lease, and the file is an hour old. */
+static uint32_t save_key(void **state, struct buf *file)
+{
+    uint32_t leader = begin(state);
+
+    (void)put_key(leader);
+    save(leader, file);
+    stop_for(HOUR_MS);
+    return start(all->count);
+}
+
+static void test_no_read_finds_a_key_that_has_ended_in_a_backup(void **state)
+{
+    struct reader readers[REPLICAS_MAX] = {0};
+    struct buf file = {0};
+    uint32_t leader = save_key(state, &file);
+    struct client_backup c;
+
+    restores_begin(all, leader, &c, &file, BACKUP_TOKENS_DEFAULT);
+    for (uint64_t end_us = all->now_us + MS(SLACK_MS); all->now_us < end_us;) {
+        for (uint32_t n = 0; n < all->count; n++) {
+            if (readers[n].is_done)
+                assert_read(&readers[n], 0);
+            if (readers[n].is_done || readers[n].barrier.head.done == NULL)
+                ask_read(&readers[n], n);
+        }
+        if (!replicas_step(all) || c.is_over)
+            replicas_set_clock(all, all->now_us + MS(5));
+    }
+    replicas_settle(all);
+    assert_true(c.is_over);
+    assert_int_equal(c.request.head.status, DKV_OK);
+    for (uint32_t n = 0; n < all->count; n++)
+        assert_read(&readers[n], 0);
+    buf_fini(&file);
+}
+
+/* Gives a follower that has loaded the file. */
+static uint32_t restore_with_slow_leader(uint32_t leader, struct client_backup *c,
+                                         const struct buf *file)
+{
+    uint32_t follower = (leader + 1) % 3;
+
+    restores_begin(all, follower, c, file, BACKUP_TOKENS_DEFAULT);
+    while (all->nodes[leader].replica->state.index == commit_of(all, leader)) {
+        if (!replicas_step(all))
+            replicas_set_clock(all, all->now_us + MS(5));
+    }
+    all->nodes[leader].is_storage_slow = true;
+    replicas_run(all, MS(LATE_MS));
+    assert_true(all->nodes[follower].replica->state.base > all->nodes[leader].replica->state.base);
+    return follower;
+}
+
+static void test_the_next_leader_counts_the_age_of_a_backup(void **state)
+{
+    struct buf file = {0};
+    uint32_t leader = save_key(state, &file);
+    struct client_backup c;
+    struct reader reader;
+
+    ask_read(&reader, restore_with_slow_leader(leader, &c, &file));
+    replicas_kill(all, leader);
+    replicas_run(all, MS(SLACK_MS));
+    assert_read(&reader, 0);
+    buf_fini(&file);
+}
+
+static void test_reads_do_not_wait_for_the_leader_to_load_a_backup_without_ttls(void **state)
+{
+    uint32_t leader = begin(state);
+    struct buf file = {0};
+    struct client_backup c;
+
+    grant(all, leader, GRANTED, TTL_MS);
+    save(leader, &file);
+    replicas_run(all, MS(DOWN_MS));
+    assert_reads_at_once(restore_with_slow_leader(leader, &c, &file), 1);
+    all->nodes[leader].is_storage_slow = false;
+    assert_int_equal(restores_await(all, &c), DKV_OK);
+    buf_fini(&file);
+}
+
+static void test_reads_wait_only_so_long_for_a_leader_that_cannot_load_a_backup(void **state)
+{
+    struct buf file = {0};
+    struct client_backup c;
+    uint32_t leader = save_key(state, &file);
+    uint32_t follower = restore_with_slow_leader(leader, &c, &file);
+    struct reader reader;
+
+    ask_read(&reader, follower);
+    replicas_run(all, MS(LATE_MS));
+    assert_false(reader.is_done);
+    replicas_run(all, MS(2 * DOWN_MS));
+    assert_reads_at_once(follower, 1);
+    all->nodes[leader].is_storage_slow = false;
+    replicas_run(all, MS(SLACK_MS));
+    assert_reads_at_once(follower, 0);
+    buf_fini(&file);
+}
+
+/* Its first entry takes a third of the TTL to be applied. */
+static void test_the_time_until_a_leader_serves_counts_too(void **state)
+{
+    uint64_t end_us = put_key(begin(state));
+
+    stop_for(DOWN_MS);
+    replicas_start(all, 0);
+    all->nodes[0].is_storage_slow = true;
+    replicas_run(all, MS(TTL_MS / 3));
+    all->nodes[0].is_storage_slow = false;
+    assert_ends(all, 0, OF_KEY, end_us, SLACK_MS);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        BOTH(test_no_waiting_request_finds_a_key_that_has_ended_in_a_stop),
+        ONE_BOTH(test_no_waiting_request_finds_a_key_that_has_ended_in_a_stop),
+        DURABLE(test_requests_do_not_wait_for_a_member_that_is_down),
+        DURABLE(test_requests_wait_briefly_for_a_deciding_clock),
+        DURABLE(test_requests_wait_for_the_ended_of_many_keys_and_the_others_age_too),
+        ONE_DURABLE(test_reads_go_on_while_the_log_has_no_room_for_a_delete),
+        DURABLE(test_reads_do_not_wait_after_a_failover),
+        DURABLE(test_reads_do_not_wait_where_no_key_has_a_ttl),
+        DURABLE(test_the_heir_of_a_leader_whose_storage_hangs_ends_the_key),
+        DURABLE(test_no_read_finds_a_key_that_has_ended_in_a_backup),
+        ONE_DURABLE(test_no_read_finds_a_key_that_has_ended_in_a_backup),
+        DURABLE(test_the_next_leader_counts_the_age_of_a_backup),
+        DURABLE(test_reads_do_not_wait_for_the_leader_to_load_a_backup_without_ttls),
+        DURABLE(test_reads_wait_only_so_long_for_a_leader_that_cannot_load_a_backup),
+        ONE_DURABLE(test_the_time_until_a_leader_serves_counts_too),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
