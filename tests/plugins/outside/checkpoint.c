@@ -1,5 +1,5 @@
 /* A durable storage: the content is in another store, and each sync() saves all of it to a file. */
-#define _GNU_SOURCE /* NOLINT(bugprone-reserved-identifier): libc reads it. */
+#define _GNU_SOURCE
 #include <dkv/wrap.h>
 
 #include <errno.h>

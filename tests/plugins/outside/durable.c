@@ -3,7 +3,7 @@
  * A batch is one synced transaction, and a snapshot is a read transaction.  The data is in one of two
  * databases, and a restore fills the other.  Each record ends with a checksum, but LMDB's own page
  * structure has none.  Helpers return LMDB's codes, which status_of() translates for the daemon. */
-#define _GNU_SOURCE /* NOLINT(bugprone-reserved-identifier): libc reads it. */
+#define _GNU_SOURCE
 #include <dkv/storage.h>
 
 #include <errno.h>
