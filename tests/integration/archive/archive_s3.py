@@ -340,5 +340,8 @@ def test_mistakes_in_the_configuration_show_no_secret(server):
 tap = Tap()
 with Server() as s3:
     for test in tests_of(globals()):
-        tap.run(test, s3)
+        if "VERSITYGW" in os.environ and test.__name__.startswith("test_credentials_from_"):
+            tap.skip(test.__name__, "only Swift takes a session token that it has not issued")
+        else:
+            tap.run(test, s3)
 tap.finish()
