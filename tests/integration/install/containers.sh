@@ -5,7 +5,8 @@
 # reach. All that was made is removed, also after a failure.
 #
 # The files of `dkvctl init` run with the same image. If TEST_DEBS names a directory, its
-# packages are installed too. TEST_OLD_DEBS has a directory for each release to upgrade from.
+# packages are installed too. TEST_OLD_DEBS has those of the last release. To repeat a run without compiling,
+# name finished images of this release and the last in TEST_IMAGE and TEST_OLD_IMAGE.
 # shellcheck disable=SC2317
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
@@ -16,6 +17,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 base=debian:bookworm-slim
 project=dkvtest$$
 export DKV_IMAGE_TAG=test$$
+old_tag=old$$
 export COMPOSE_PROJECT_NAME=$project
 made_base=
 made_redis=
@@ -44,6 +46,7 @@ conf=$clone/conf/compose/dkv.conf compose_file=$clone/docker-compose.yml
 mkdir "$clone"
 git -C "$lib_srcdir" ls-files -z --cached --others --exclude-standard |
     tar -C "$lib_srcdir" --null --ignore-failed-read -T - -c | tar -C "$clone" -x || give_up "the tree is copied"
+[ -z "${TEST_IMAGE:-}" ] || echo "FROM $TEST_IMAGE" >"$clone/Dockerfile"
 chmod -R go= "$clone"
 [ "$(id -u)" != 0 ] || chown -R 1000:1000 "$clone"
 
@@ -56,7 +59,7 @@ remove_all() {
     run_compose --profile redis --profile tls --profile more --profile n5 --profile monitoring \
         down -v --remove-orphans --timeout 5
     docker rm -f -v "$project-alone" >/dev/null 2>&1
-    docker rmi -f "dkv:$DKV_IMAGE_TAG" >/dev/null 2>&1
+    docker rmi -f "dkv:upgraded$$" "dkv:$old_tag" "dkv:$DKV_IMAGE_TAG" >/dev/null 2>&1
     # What the build stage left behind, by its label: other images are other people's.
     for id in $(docker images -q "${of_build[@]}"); do
         case $before in
@@ -381,15 +384,53 @@ check "dkvctl status can ask it too" wait_for 60 has_clean_status
 check "the nodes with TLS stop cleanly" on_nodes stop_cleanly
 run_compose --profile redis --profile tls --profile n5 down -v --timeout 20 || give_up "the cluster with TLS is removed"
 
+# --- an upgrade from the last release ---
+
+upgraded=$work/upgraded
+in_upgraded() { DKV_IMAGE_TAG=upgraded$$ clone=$upgraded compose_file=$upgraded/docker-compose.yml run_compose "$@"; }
+mkdir "$upgraded"
+git -C "$lib_srcdir" -c tar.umask=022 archive "$last_release" | tar -C "$upgraded" -x -p || give_up "git has the last release"
+sed -i 's/CFLAGS=-O2/CFLAGS=-O0/' "$upgraded/Dockerfile"
+[ -z "${TEST_OLD_IMAGE:-}" ] || echo "FROM $TEST_OLD_IMAGE" >"$upgraded/Dockerfile"
+# With a second file, docker-compose 1 may look for the image of n2 before n1 has built it.
+in_upgraded build || give_up "the last release builds"
+in_upgraded --profile n5 up -d || give_up "the last release starts"
+docker tag "dkv:upgraded$$" "dkv:$old_tag"
+wait_for 60 votes 5 || give_up "its five nodes vote"
+
+# all_run TAG: each node has the version of that image.
+all_run() {
+    local i version
+    version=$(docker run --rm --network none "dkv:$1" --version | grep -o -m 1 -E '[0-9]+(\.[0-9]+){2}' | head -n 1)
+    for i in 1 2 3 4 5; do [ "$(get "${http[i]}" /node | jq -r .version)" = "$version" ] || return 1; done
+}
+check "five nodes run the last release" wait_for 60 all_run "$old_tag"
+for i in 1 2 3 4 5; do wait_for 60 put "$i" "old/$i" "$i" || give_up "a write through n$i"; done
+
+cp -R "$lib_srcdir"/{docker-compose.yml,conf} "$upgraded" && chmod -R a+rX "$upgraded"
+# This spares a second compilation.
+echo "FROM dkv:$DKV_IMAGE_TAG" >"$upgraded/Dockerfile"
+in_upgraded --profile n5 up -d --build || give_up "the updated clone builds and starts"
+check "the manual's command upgrades all of them" wait_for 60 all_run "$DKV_IMAGE_TAG"
+has_old_keys() { for key in 1 2 3 4 5; do has "$1" "old/$key" "$key" || return 1; done; }
+for i in 1 2 3 4 5; do check "n$i has its keys" wait_for 60 has_old_keys "$i"; done
+adds() { [ "$(status_of -X POST "http://${http[2]}/kv/old/1?add=10")" = 200 ]; }
+check "an add works" wait_for 60 adds
+check "on a value of the last release" has 3 old/1 11
+check "the upgraded nodes stop cleanly" on_nodes stop_cleanly
+in_upgraded --profile n5 down -v --timeout 20 || give_up "the upgraded cluster is removed"
+
 # --- the volumes and variables of release 0.6 ---
+#
+# The files of earlier releases set no access.mode, so the image of the last release fills their volumes.
 
 # From here on, the clone has the modes of umask 022.
 cat "$lib_srcdir/conf/compose/dkv.conf" >"$conf"
 chmod -R go+rX "$clone"
 git -C "$lib_srcdir" show 5f225605:docker-compose.yml >"$work/0.6.yml" || give_up "git has the compose file of 0.6"
-DKV_TRANSPORT_PLUGIN=tls compose_file=$work/0.6.yml run_compose --profile tls up -d || give_up "that file starts"
-check "the compose file of 0.6 runs this image with TLS" \
-    wait_for 60 https 1 first --insecure -X PUT --data-binary one
+DKV_IMAGE_TAG=$old_tag DKV_TRANSPORT_PLUGIN=tls compose_file=$work/0.6.yml run_compose --profile tls up -d ||
+    give_up "that file starts"
+check "the compose file of 0.6 runs with TLS" wait_for 60 https 1 first --insecure -X PUT --data-binary one
 run_compose --profile tls down || give_up "its containers are removed"
 run_compose up -d || give_up "the nodes start on its volumes"
 check "its volumes keep their keys and TLS" wait_for 60 serves lmdb tls
@@ -423,9 +464,9 @@ keeps_volumes_of() {
     mkdir "$old"
     git -C "$lib_srcdir" archive "$2" docker-compose.yml conf scripts | tar -C "$old" -x -p || give_up "git has $1"
     sed -i 's/^#plugin = tls/plugin = tls/' "$old/conf/compose/dkv.conf"
-    clone=$old compose_file=$old/docker-compose.yml run_compose --profile tls up -d || give_up "its file starts"
-    check "the compose file of $1 runs this image with TLS" \
-        wait_for 60 https 1 first --insecure -X PUT --data-binary one
+    DKV_IMAGE_TAG=$old_tag clone=$old compose_file=$old/docker-compose.yml run_compose --profile tls up -d ||
+        give_up "its file starts"
+    check "the compose file of $1 runs with TLS" wait_for 60 https 1 first --insecure -X PUT --data-binary one
     run_compose --profile tls up -d || give_up "this file replaces its containers"
     check "its volumes keep their keys and TLS, with the modes of umask 027" wait_for 60 serves lmdb tls
     check "dkvctl status has no warning on them" wait_for 60 has_clean_status
@@ -442,12 +483,14 @@ keeps_volumes_of 0.8 f4d95a7a
 
 run_part containers_init.sh "dkv:$DKV_IMAGE_TAG" "${compose[@]}"
 [ -n "${TEST_DEBS:-}" ] || finish
-last_release=
-while read -r directory; do
-    last_release=$directory
-    run_part debian_upgrade.sh "$base" "$TEST_DEBS" "$last_release"
-done < <(find "${TEST_OLD_DEBS:-/nonexistent}" -mindepth 1 -maxdepth 1 -name '*[0-9]' 2>/dev/null | sort -V)
-[ -n "$last_release" ] || ok "the packages of earlier releases are upgraded # SKIP git's history lacks them"
-run_part debian_install.sh "$base" "$TEST_DEBS" "$last_release"
-run_part containers_readme.sh "$base" "$TEST_DEBS" "$last_release"
+old_debs=${TEST_OLD_DEBS:-}
+if [ -d "$old_debs" ]; then
+    run_part debian_upgrade.sh "$base" "$TEST_DEBS" "$old_debs"
+    run_part debian_rolling_upgrade.sh "$base" "$TEST_DEBS" "$old_debs"
+else
+    old_debs=
+    ok "the packages of the last release are upgraded # SKIP TEST_OLD_DEBS lacks them"
+fi
+run_part debian_install.sh "$base" "$TEST_DEBS" "$old_debs"
+run_part debian_cluster.sh "$base" "$TEST_DEBS" "$old_debs"
 finish

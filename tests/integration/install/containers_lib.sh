@@ -1,6 +1,10 @@
 # shellcheck shell=bash disable=SC2154
 # For the tests that run containers.
 
+# The commit of 0.10, from which packages and images are upgraded.
+# shellcheck disable=SC2034
+last_release=210ce87d
+
 # need_base_image CODE-NAME: makes Debian's image if it is missing, since a registry may be out of reach, and then sets
 # $made_base.
 # shellcheck disable=SC2034
