@@ -14,6 +14,7 @@ from nodes import BUILDDIR, SRCDIR, WORK, Tap, equal, tests_of
 # Several times the 2 s after which `cluster.bootstrap = yes` would start an empty cluster.
 NO_BOOTSTRAP_S = 10
 CHART_0_5 = f"{BIN}/release-0.5.0/contrib/helm/dkv"
+CHART_0_10 = f"{BIN}/release-0.10.0/contrib/helm/dkv"
 
 
 def test_members_follow_the_replicas(kube, ns, dkv):
@@ -312,6 +313,28 @@ def test_upgrade_from_0_5(kube, ns, _):
     stop_with_a_key(shop)
     ns.helm("upgrade", "shop", CHART, "--reuse-values", "--force-conflicts", "--set=image.tag=" + TAG)
     check_restarted(shop)
+
+
+def test_rolling_upgrade_from_0_10(kube, ns, dkv):
+    def versions():
+        return [ns.exec(name, "dkvd", "--version").split()[1] for name in dkv.pods()]
+
+    kube.load_release_image("0.10.0")
+    ns.helm("install", "dkv", CHART_0_10, "--wait", "--timeout=20m")
+    dkv.await_voters(3)
+    equal(versions(), ["0.10.0"] * 3)
+    dkv.dkvctl("put", "visits", "41")
+    secrets = ns.secret("dkv-tls"), ns.secret("dkv-token")
+    with dkv.client() as client:
+        dkv.helm("upgrade", "--wait")
+        dkv.await_voters(3)
+        client.await_writes()
+        equal(client.take_failures(), [], "requests during the upgrade")
+    equal(versions(), [run(f"{BUILDDIR}/dkvd", "--version").split()[1]] * 3)
+    equal((ns.secret("dkv-tls"), ns.secret("dkv-token")), secrets)
+    dkv.await_health()
+    dkv.assert_no_restarts()
+    equal(dkv.dkvctl("add", "visits").strip(), "42")
 
 
 def test_a_subchart_of_0_5_keeps_its_name(kube, ns, _):

@@ -68,6 +68,7 @@ build)
     build_base
     build_release 0.4.0 c1e78dac
     build_release 0.5.0 630d3f56
+    build_release 0.10.0 210ce87d
     ;;
 run) exec "$here/../python.sh" "${@:3}" ;;
 up) KUBE_PID_FILE=$pid_file exec "$here/../python.sh" "$here/kube_node.py" ;;
