@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/assert.h"
 #include "base/buf_text.h"
@@ -275,6 +276,11 @@ static int write_backup(struct replay *p, struct fs_file *file, struct dkv_error
     export.info.time_s = p->x->time_us / 1000000;
     export.info.revision = kv_state_revision(&export.state);
     export.info.clock_ms = export.state.clock_ms;
+    /* An older base names no identity, so an earlier state would pass for another cluster's. */
+    if (!cluster_identity_is_set(&export.info.identity)) {
+        memcpy(export.info.identity.id, p->x->timeline.bytes, sizeof(export.info.identity.id));
+        export.info.identity.founded_us = p->plan.base.began_us;
+    }
     status = write_pieces(p, &export, view, file, err);
     p->store->ops->snapshot_close(view);
     kv_export_fini(&export);

@@ -82,6 +82,14 @@ def test_the_listed_revisions_and_times_are_extracted(sample):
     equal((os.listdir(file.parent), file.read_bytes()), ([file.name], before))
 
 
+def test_an_earlier_state_replaces_only_an_extraction_of_the_same_cluster(sample):
+    archive, file = unpack(sample), new_directory() / "backup"
+    newest = re.search(r"revision (\d+), 2 keys", expect(archive.dkvd("--archive-extract", file), 0))[1]
+    expect(archive.dkvd("--archive-extract", file, "--revision", str(int(newest) - 1)), 0, ", 3 keys")
+    parent = re.search(r"continues (\w+)", archive.dkvd("--archive-list")[1])[1]
+    expect(archive.dkvd("--archive-extract", file, "--timeline", parent), 65, "another cluster")
+
+
 def test_clusters_continue_it_also_after_recover_alone(sample):
     archive = unpack(sample)
     with found(archive, "required", 2) as cluster:
