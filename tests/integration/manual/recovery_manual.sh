@@ -172,7 +172,7 @@ majority_fails() {
     node_kill 2
     node_kill 3
     on 1 export-stale
-    must "the export has the newest key" grep -q before-the-loss keys.jsonl
+    must "the export has the newest key" grep -q before-the-loss stale.jsonl
     on 1 log-end
     must "the end of the log is shown" printed '^ends +at entry [0-9]+, term [0-9]+$'
     on 1 recover-alone <<<yes
