@@ -156,7 +156,7 @@ stage_packages() {
 
 stage_containers() {
     # The script needs no plugins from a build.
-    TEST_DEBS=$work/debs TEST_OLD_DEBS=$work/old-debs DKV_PLUGIN_PATH=/nonexistent \
+    TEST_DEBS=$work/debs TEST_OLD_DEBS=$work/old-debs-0.10 DKV_PLUGIN_PATH=/nonexistent \
         run_script containers tests/integration/install/containers.sh
     DKV_PLUGIN_PATH=/nonexistent run_script containers tests/integration/install/debian13.sh
 }
