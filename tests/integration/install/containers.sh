@@ -389,7 +389,8 @@ run_compose --profile redis --profile tls --profile n5 down -v --timeout 20 || g
 upgraded=$work/upgraded
 in_upgraded() { DKV_IMAGE_TAG=upgraded$$ clone=$upgraded compose_file=$upgraded/docker-compose.yml run_compose "$@"; }
 mkdir "$upgraded"
-git -C "$lib_srcdir" -c tar.umask=022 archive "$last_release" | tar -C "$upgraded" -x -p || give_up "git has the last release"
+git -C "$lib_srcdir" -c tar.umask=022 archive "$last_release" | tar -C "$upgraded" -x -p ||
+    give_up "git has the last release"
 sed -i 's/CFLAGS=-O2/CFLAGS=-O0/' "$upgraded/Dockerfile"
 [ -z "${TEST_OLD_IMAGE:-}" ] || echo "FROM $TEST_OLD_IMAGE" >"$upgraded/Dockerfile"
 # With a second file, docker-compose 1 may look for the image of n2 before n1 has built it.

@@ -120,9 +120,7 @@ wait_for 120 serves_from lmdb || give_up "the node returns to lmdb"
 process=$(inside 'systemctl show -P InvocationID dkvd')
 check "the package dkvctl installs beside dkv" quietly 'apt install -y ./dkvctl_*.deb && dkvctl status'
 check "it is removed" quietly 'apt remove -y dkvctl'
-# After a downgrade, dpkg compares dkv.conf with the older sample.
-is "dkv has all its files" '' "$(inside 'dpkg --verify dkv; dpkg-divert --list "*dkvctl*"' 2>&1 |
-    grep -v -x -F '??5?????? c /etc/dkv/dkv.conf')"
+is "dkv has all its files" '' "$(inside 'dpkg --verify dkv; dpkg-divert --list "*dkvctl*"' 2>&1)"
 is "and the node has run all the while" "$process" "$(inside 'systemctl show -P InvocationID dkvd')"
 
 quietly 'apt install -y ./dkvctl_*.deb' || give_up "the package dkvctl is installed again"

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Upgrades the Debian package of an earlier release with the manual's command, without a terminal and with dpkg's stock
+# Upgrades the Debian package of the last release with the manual's command, without a terminal and with dpkg's stock
 # options. Whatever has happened to dkv.conf, apt asks nothing and leaves it as it is. containers.sh runs this.
 #
 # usage: debian_upgrade.sh BASE-IMAGE DIRECTORY-WITH-PACKAGES DIRECTORY-WITH-OLD-PACKAGES
@@ -86,8 +86,7 @@ begin_with "mkdir /etc/dkv; echo '# written first' >$conf"
 keeps_files "the first installation finds a dkv.conf" "$version" 'apt install -y ./dkv_*.deb'
 
 begin_with "dpkg -i dkv_*.deb; $set_up"
-keeps_files "a node that began with $version goes back" "$old_version" \
-    "cd /old; $downgrade -y; rm $conf.dpkg-dist"
+keeps_files "a node that began with $version goes back" "$old_version" "cd /old; $downgrade -y"
 
 [ "$lib_failed" = 0 ] || tail -n 60 "$work/machine.log" | sed 's/^/# /'
 finish

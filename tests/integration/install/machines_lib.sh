@@ -90,6 +90,7 @@ start_writer() {
             [ ! -e stop ] || break
             key=load/$1/\$n
             if $1 put \$key \$key >/dev/null; then echo \$key >>$1.acked; else echo \$key >>$1.failed; fi
+            sleep 0.1
         done" >"$work/$1.log" 2>&1 &
     lib_tests_pids+=($!)
 }
