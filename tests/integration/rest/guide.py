@@ -101,9 +101,9 @@ def test_nginx_may_pass_on_a_post_without_a_length(node):
     for request, status in (("POST /kv/hits?add=1", 200), ("POST /kv/hits?touch=1", 204),
                             (f"POST /leases/{lease}/renew", 200), ("POST /lock/bare?ttl=1h", 200),
                             ("PUT /kv/hits", 411)):
-        statuses, _ = exchange(node, f"{request} HTTP/1.0\r\nConnection: keep-alive\r\n\r\n",
-                               "DELETE /kv/hits HTTP/1.0\r\n\r\n")
-        equal(statuses, [status], request)
+        head = f"{request} HTTP/1.0\r\nConnection: keep-alive\r\n\r\n"
+        equal(exchange(node, head, "a body")[0], [411], request)
+        equal(exchange(node, head)[0], [status], request)
     equal(node.get("hits"), b"2")
 
 
