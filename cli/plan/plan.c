@@ -116,11 +116,24 @@ void plan_fini(struct plan *plan)
     buf_fini(&plan->operation);
 }
 
-/* A folder may have no keys yet.  So its name can be a typo only for another folder, or for a key
- * that begins like it.  Both are relative to the prefix. */
-static bool may_be_typo_for(struct dkv_slice name, struct dkv_slice key)
+static bool has_folder(struct dkv_slice prefix, struct dkv_slice name)
+{
+    const char *text = prefix.data;
+
+    for (size_t at = 0; at < prefix.len; at++) {
+        if ((at == 0 || text[at - 1] == '/') &&
+            key_begins_with((struct dkv_slice){text + at, prefix.len - at}, name))
+            return true;
+    }
+    return false;
+}
+
+/* A folder may have no keys yet.  So its name can be a typo only for another folder, for one in the
+ * prefix itself, or for a key that begins like it.  Both are relative to the prefix. */
+static bool may_be_typo_for(const struct plan *plan, struct dkv_slice name, struct dkv_slice key)
 {
     return !key_is_folder(name) || memchr(key.data, '/', key.len) != NULL ||
+           has_folder(plan->prefix, name) ||
            (key.len >= name.len - 1 && strncasecmp(key.data, name.data, name.len - 1) == 0);
 }
 
@@ -152,7 +165,7 @@ static int check_unmatched(const struct plan *plan, struct dkv_slice name)
 
     for (uint64_t i = 0; i < plan_size(plan) && exit == CTL_OK; i++) {
         exit = plan_read(plan, i, &step);
-        if (exit == CTL_OK && may_be_typo_for(name, relative(plan, &step.record.key)))
+        if (exit == CTL_OK && may_be_typo_for(plan, name, relative(plan, &step.record.key)))
             exit = refuse_exclusion(name, slice_of_buf(&step.record.key));
     }
     spool_record_fini(&step.record);

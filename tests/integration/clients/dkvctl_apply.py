@@ -414,6 +414,11 @@ def test_an_excluded_folder_may_be_empty(node):
         node.put("early/" + key, "1")
         apply(node, "early/", "A=1", "--prune", "--exclude", name, code=2, says=f'not protect "early/{key}"')
         ctl(node, "del", "early/" + key)
+    node.put("early/secrets/A", "1")
+    node.put("early/secrets/db", "1")
+    for name in "secrets/", "early/secrets/":
+        apply(node, "early/secrets/", "A=1", "--prune", "--exclude", name, code=2, says="not protect")
+    apply(node, "early/secrets/", "A=1", "--prune", "--exclude", "rets/", says="1 to delete")
 
 
 def test_exclusions_are_whole_keys_without_a_prefix(node):
