@@ -248,7 +248,8 @@ const struct command commands[] = {
      .flags = FLAGS(FLAG_DIR), .summary = "Take the nodes' newer secrets into the directory",
      .details = "Each FILE is a node's /etc/dkv/installed.bundle, followed by its archive.key if "
                 "it has one. For Kubernetes it has the release's Secrets in JSON.",
-     .example = "ssh root@10.0.0.1 'cd /etc/dkv; cat installed.bundle archive.key' |\n"
+     .example = "ssh root@10.0.0.1 'cd /etc/dkv; cat installed.bundle;\n"
+                "    ! test -e archive.key || cat archive.key' |\n"
                 "    dkvctl bundle sync --dir prod -"},
     {.name = "bundle client", .operands = "NAME [RULE...]", .run = run_bundle_client,
      .is_offline = true, .flags = FLAGS(FLAG_DIR, FLAG_FOR, FLAG_ALL),
