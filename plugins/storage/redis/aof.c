@@ -1,5 +1,6 @@
 #include "aof.h"
 
+#include "common/error.h"
 #include "link.h"
 #include "server.h"
 
@@ -8,6 +9,8 @@ int aof_recall(struct redis_store *store, struct session *session, struct dkv_er
     redisReply *reply = session_command(session, "EXISTS", store->aof_key);
     int status = session_failed(session, reply) ? session_report(session, err) : DKV_OK;
 
+    if (status != DKV_OK && session->fault.kind == FAULT_COMMAND_DENIED)
+        status = error_set(err, session->status, "EXISTS is denied: %s", session->fault.text);
     store->has_had_aof =
         status == DKV_OK && reply->type == REDIS_REPLY_INTEGER && reply->integer != 0;
     freeReplyObject(reply);
