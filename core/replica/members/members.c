@@ -246,6 +246,20 @@ static void meet(const struct replica_config *config, const struct raft_member *
     }
 }
 
+/* A replacement at another address counts as a move, since the configuration may still have the
+ * address of the lost machine under that name. */
+static void follow_replacement(const struct replica *r, struct replica_peer *peer)
+{
+    const struct replica_peer *former = replica__named(r, peer->member.name);
+    struct replica_member *m = &peer->member;
+
+    if (former == NULL || m->other_address[0] == '\0' ||
+        strcmp(former->logged_address, peer->logged_address) == 0)
+        return;
+    memcpy(m->other_address, m->address, sizeof(m->other_address));
+    memcpy(m->address, peer->logged_address, sizeof(m->address));
+}
+
 /* True if others have to know. */
 static bool update(struct replica_peer *peer, const struct raft_member *member)
 {
@@ -285,6 +299,7 @@ void replica__follow_members(struct replica *r, const struct raft_members *membe
 
         if (known == NULL) {
             meet(&r->config, &members->member[i], &next[i]);
+            follow_replacement(r, &next[i]);
             members__recall_hello(r, &next[i]);
             is_same = false;
             continue;

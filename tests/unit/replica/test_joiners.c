@@ -130,6 +130,33 @@ static void test_a_replacement_that_loses_its_data_too_is_replaced(void **state)
     assert_true(named(all, leader, name)->replaces == REPLICA_ID(lost));
 }
 
+static void configure_addresses(struct replicas *all, uint32_t n, struct replica_config *config)
+{
+    (void)n;
+    config->addresses = all->members;
+    config->addresses_count = all->count;
+}
+
+static void test_a_replacement_does_not_get_the_configured_address_of_the_lost_member(void **state)
+{
+    struct replicas *all = *state;
+    const char *name = all->members[2].name;
+    uint32_t leader;
+
+    all->adapt = configure_addresses;
+    for (uint32_t n = 0; n < 3; n++)
+        replicas_kill(all, n);
+    replicas_start(all, 0);
+    replicas_start(all, 1);
+    leader = replicas_leader(all);
+    all->nodes[leader].replica->config.limits.auto_join = true;
+    keep_asking(all, leader, NEW_ID, name, 2);
+    for (uint32_t n = 0; n < 2; n++) {
+        assert_string_equal(named(all, n, name)->address, "d:4");
+        assert_string_equal(named(all, n, name)->other_address, all->members[2].address);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -139,6 +166,7 @@ int main(void)
         DURABLE(test_two_running_joiners_with_one_name_are_told_apart_by_address),
         DURABLE(test_a_joiner_gets_the_address_that_it_gave_last),
         DURABLE(test_a_replacement_that_loses_its_data_too_is_replaced),
+        DURABLE(test_a_replacement_does_not_get_the_configured_address_of_the_lost_member),
     };
 
     return cmocka_run_group_tests_name("replica/joiners", tests, NULL, NULL);
