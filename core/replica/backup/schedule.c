@@ -9,8 +9,9 @@
 #include "replica/client/api.h"
 #include "replica/identity/api.h"
 
-#define RETRY_US SECONDS(60)
-#define LIST_US  SECONDS(2)
+#define RETRY_US  SECONDS(60)
+#define LIST_US   SECONDS(2)
+#define BEHIND_US SECONDS(1)
 
 /* --- what the directory holds --- */
 
@@ -115,6 +116,11 @@ static void succeed(struct replica *r)
              LOG_U64("revision", info->revision), LOG_U64("keys", info->keys), LOG_END);
 }
 
+static bool has_just_started(const struct replica *r)
+{
+    return r->now_us < r->backup->opened_us + RETRY_US;
+}
+
 static void on_barrier(struct request *request)
 {
     struct backup_schedule *s = container_of(request, struct backup_schedule, barrier.head);
@@ -122,6 +128,10 @@ static void on_barrier(struct request *request)
 
     if (request->status == DKV_ECANCELED || r->backup->is_cancelled) {
         s->phase = SCHEDULE_IDLE;
+    } else if (request->status != DKV_OK && r->leader != 0 && has_just_started(r)) {
+        /* A node that has joined or was away must catch up first, which is no failure. */
+        s->phase = SCHEDULE_IDLE;
+        s->retry_us = r->now_us + BEHIND_US;
     } else if (request->status != DKV_OK) {
         fail(r, "this node cannot confirm with a leader that its data is up to date");
     } else {
@@ -140,7 +150,7 @@ static bool is_due(const struct replica *r)
         r->now_us < s->retry_us || s->view.is_dir_missing || backup__awaits_content(r))
         return false;
     /* The election after a start is no failure. */
-    if (r->leader_since_us == 0 && r->now_us < r->backup->opened_us + RETRY_US)
+    if (r->leader_since_us == 0 && has_just_started(r))
         return false;
     /* The name of a backup has the identity, which a new cluster is about to get. */
     if (r->leader != 0 && identity__is_founding(r))

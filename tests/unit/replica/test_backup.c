@@ -161,6 +161,22 @@ static void test_a_failed_backup_shows_and_removes_nothing(void **state)
     assert_non_null(strstr(replicas_view(all, 0).backup.error, "up to date"));
 }
 
+static void test_a_node_that_fetches_its_content_after_a_start_reports_no_failure(void **state)
+{
+    struct replicas *all = *state;
+    uint32_t n;
+
+    (void)replicas_leave_one_behind(all, &n);
+    all->drops[FRAME_SNAPSHOT_CHUNK] = true;
+    all->adapt = schedule;
+    replicas_start(all, n);
+    replicas_run(all, 3 * TIMEOUT_US);
+    assert_int_equal(replicas_view(all, n).backup.result, VIEW_BACKUP_NONE);
+    all->drops[FRAME_SNAPSHOT_CHUNK] = false;
+    replicas_run(all, 10 * SECOND_US);
+    assert_int_equal(replicas_view(all, n).backup.result, VIEW_BACKUP_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -169,6 +185,7 @@ int main(void)
         DURABLE(test_a_damaged_storage_gives_no_complete_backup),
         ONE_DURABLE(test_the_schedule_keeps_the_newest_and_touches_no_other_file),
         DURABLE(test_a_failed_backup_shows_and_removes_nothing),
+        DURABLE(test_a_node_that_fetches_its_content_after_a_start_reports_no_failure),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
