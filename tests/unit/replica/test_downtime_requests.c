@@ -126,25 +126,58 @@ static void test_requests_wait_for_the_ended_of_many_keys_and_the_others_age_too
     assert_ends(all, replicas_leader(all), FURTHER, end_us, SLACK_MS);
 }
 
-static void test_reads_go_on_while_the_log_has_no_room_for_a_delete(void **state)
+static void fill_logs(uint32_t leader)
 {
     static char value[20001];
     struct client_write w = {0};
 
-    (void)put_key(begin(state));
     memset(value, 'x', sizeof(value) - 1);
-    fs_mem_set_capacity(all->nodes[0].fs, 1);
-    all->nodes[0].is_sync_failing = true;
+    for (uint32_t n = 0; n < all->count; n++) {
+        fs_mem_set_capacity(all->nodes[n].fs, 1);
+        all->nodes[n].is_sync_failing = true;
+    }
     for (int i = 0; w.write.head.status != DKV_ENOSPC; i++) {
         assert_true(i < 400);
-        replicas_write(all, 0, &w, "large", value);
+        replicas_write(all, leader, &w, "large", value);
         replicas_settle(all);
     }
+}
+
+static void test_reads_go_on_while_the_log_has_no_room_for_a_delete(void **state)
+{
+    (void)put_key(begin(state));
+    fill_logs(0);
     stop_for(HOUR_MS);
     assert_reads_at_once(start(1), 1);
     assert_true(replica__lacks_reserve(all->nodes[0].replica));
     fs_mem_set_capacity(all->nodes[0].fs, UINT64_MAX);
     assert_ends(all, 0, OF_KEY, all->now_us, SLACK_MS);
+}
+
+/* The outage is a partition, because a start would use up the reserve. */
+static void test_a_full_log_spends_its_reserve_on_a_key_that_has_ended(void **state)
+{
+    uint32_t leader = begin(state);
+    uint64_t end_us;
+
+    (void)put_key(leader);
+    replicas_run(all, MS(DOWN_MS));
+    put_keys(leader, FURTHER, 1, false);
+    end_us = all->now_us + MS(TTL_MS);
+    fill_logs(leader);
+    for (uint32_t n = 0; n < all->count; n++)
+        replicas_cut(all, n, true);
+    replicas_run(all, MS(TTL_MS - DOWN_MS + SLACK_MS));
+    for (uint32_t n = 0; n < all->count; n++)
+        replicas_cut(all, n, false);
+    leader = replicas_leader(all);
+    replicas_run(all, MS(LATE_MS));
+    assert_true(replica__lacks_space(all->nodes[leader].replica));
+    assert_false(replica__lacks_reserve(all->nodes[leader].replica));
+    assert_reads_at_once(leader, 1);
+    for (uint32_t n = 0; n < all->count; n++)
+        fs_mem_set_capacity(all->nodes[n].fs, UINT64_MAX);
+    assert_ends(all, leader, FURTHER, end_us, SLACK_MS);
 }
 
 /* Gives a follower of a leader that has committed its first entry, and cannot apply it. */
@@ -240,6 +273,39 @@ static void test_no_read_finds_a_key_that_has_ended_in_a_backup(void **state)
     buf_fini(&file);
 }
 
+/* The read is confirmed before the restore, and the leader's snapshot overtakes its index. */
+static void test_a_read_is_asked_again_if_its_node_has_passed_a_restore(void **state)
+{
+    struct buf file = {0};
+    uint32_t leader = save_key(state, &file), follower = (leader + 1) % 3;
+    struct client_backup c;
+    struct client_write w;
+    struct reader reader;
+    raft_index index;
+
+    all->nodes[follower].replica->config.limits.request_timeout_us = MS(TTL_MS);
+    all->nodes[follower].is_storage_slow = true;
+    for (int i = 0; i < 2; i++) {
+        replicas_write(all, leader, &w, "plain", "value");
+        replicas_settle(all);
+    }
+    ask_read(&reader, follower);
+    replicas_settle(all);
+    index = reader.barrier.index;
+    replicas_cut(all, follower, true);
+    replicas_fill(all, leader, "fill", 6 * LOG_SIZE);
+    assert_int_equal(restores_run(all, leader, &c, &file), DKV_OK);
+    replicas_cut(all, follower, false);
+    replicas_run(all, MS(SLACK_MS));
+    assert_false(reader.is_done);
+    all->nodes[follower].is_storage_slow = false;
+    replicas_run(all, MS(SLACK_MS));
+    assert_read(&reader, 0);
+    assert_true(reader.barrier.revision > all->nodes[leader].replica->state.base);
+    assert_true(reader.barrier.index > index);
+    buf_fini(&file);
+}
+
 /* Gives a follower that has loaded the file. */
 static uint32_t restore_with_slow_leader(uint32_t leader, struct client_backup *c,
                                          const struct buf *file)
@@ -327,11 +393,13 @@ int main(void)
         DURABLE(test_requests_wait_briefly_for_a_deciding_clock),
         DURABLE(test_requests_wait_for_the_ended_of_many_keys_and_the_others_age_too),
         ONE_DURABLE(test_reads_go_on_while_the_log_has_no_room_for_a_delete),
+        DURABLE(test_a_full_log_spends_its_reserve_on_a_key_that_has_ended),
         DURABLE(test_reads_do_not_wait_after_a_failover),
         DURABLE(test_reads_do_not_wait_where_no_key_has_a_ttl),
         DURABLE(test_the_heir_of_a_leader_whose_storage_hangs_ends_the_key),
         DURABLE(test_no_read_finds_a_key_that_has_ended_in_a_backup),
         ONE_DURABLE(test_no_read_finds_a_key_that_has_ended_in_a_backup),
+        DURABLE(test_a_read_is_asked_again_if_its_node_has_passed_a_restore),
         DURABLE(test_the_next_leader_counts_the_age_of_a_backup),
         DURABLE(test_reads_do_not_wait_for_the_leader_to_load_a_backup_without_ttls),
         DURABLE(test_reads_wait_only_so_long_for_a_leader_that_cannot_load_a_backup),
