@@ -148,6 +148,14 @@ static bool is_outage(const struct replica *r, uint64_t passed_ms)
            (r->now_us - d->ended_us) / 1000 + 1 + (d->backup_ms == 0 ? d->ignored_ms : 0);
 }
 
+/* A clock that is behind may show a part of the downtime, and a lease is shortened only once. */
+static bool awaits_clock(const struct replica *r)
+{
+    const struct downtime *d = &r->lease->downtime;
+
+    return d->ignored_ms == 0 && r->now_us < d->ended_us + CLOCKS_HOLD_US && time__lacks_a_clock(r);
+}
+
 static void begin_pass(struct replica *r)
 {
     r->lease->downtime.position = r->lease->downtime.next_position = r->lease->timers.count;
@@ -162,7 +170,7 @@ static void measure(struct replica *r)
     if (from_ms == 0 || r->lease->aging == 0 || replica_common_version(r) < KV_SINCE_DOWNTIME)
         return;
     passed_ms = time__passed_since_ms(r, from_ms);
-    if (is_outage(r, passed_ms)) {
+    if (is_outage(r, passed_ms) && !awaits_clock(r)) {
         d->phase = DOWNTIME_ENDING;
         d->taken = (struct kv_downtime){passed_ms - d->counted_us / 1000 - 1,
                                         kv_state_revision(&d->before)};
@@ -215,11 +223,8 @@ static bool can_end_keys(const struct replica *r)
 
 static bool may_be_outage(const struct replica *r, uint64_t from_ms)
 {
-    const struct downtime *d = &r->lease->downtime;
-    bool awaits_clock = d->ignored_ms == 0 && r->now_us < d->ended_us + CLOCKS_HOLD_US;
-
-    return is_outage(r, awaits_clock ? time__may_have_passed_ms(r, from_ms)
-                                     : time__passed_since_ms(r, from_ms));
+    return is_outage(r, awaits_clock(r) ? time__may_have_passed_ms(r, from_ms)
+                                        : time__passed_since_ms(r, from_ms));
 }
 
 /* This needs no entry to be applied, so the reads of followers do not wait after a failover. */

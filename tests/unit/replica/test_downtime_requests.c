@@ -109,6 +109,33 @@ static void test_requests_wait_briefly_for_a_deciding_clock(void **state)
     assert_read(&reader, 0);
 }
 
+/* A machine without a battery continues from the time of its shutdown. */
+static void test_a_clock_that_shows_a_part_of_the_stop_is_outvoted_too(void **state)
+{
+    struct reader reader;
+
+    (void)put_key(begin_with_version_8(state));
+    stop_for(HOUR_MS);
+    errors_ms[0] = DOWN_MS - HOUR_MS;
+    ask_read(&reader, start(2));
+    replicas_run(all, MS(LATE_MS));
+    replicas_start(all, 2);
+    replicas_run(all, MS(LATE_MS));
+    assert_read(&reader, 0);
+}
+
+static void test_the_earlier_clock_decides_if_no_third_comes(void **state)
+{
+    struct reader reader;
+
+    (void)put_key(begin_with_version_8(state));
+    stop_for(HOUR_MS);
+    errors_ms[0] = -HOUR_MS / 2;
+    ask_read(&reader, start(2));
+    replicas_run(all, MS(SLACK_MS));
+    assert_read(&reader, 0);
+}
+
 /* The key that ends is the first in the table, which one round does not reach. */
 static void test_requests_wait_for_the_ended_of_many_keys_and_the_others_age_too(void **state)
 {
@@ -391,6 +418,8 @@ int main(void)
         ONE_BOTH(test_no_waiting_request_finds_a_key_that_has_ended_in_a_stop),
         DURABLE(test_requests_do_not_wait_for_a_member_that_is_down),
         DURABLE(test_requests_wait_briefly_for_a_deciding_clock),
+        DURABLE(test_a_clock_that_shows_a_part_of_the_stop_is_outvoted_too),
+        DURABLE(test_the_earlier_clock_decides_if_no_third_comes),
         DURABLE(test_requests_wait_for_the_ended_of_many_keys_and_the_others_age_too),
         ONE_DURABLE(test_reads_go_on_while_the_log_has_no_room_for_a_delete),
         DURABLE(test_a_full_log_spends_its_reserve_on_a_key_that_has_ended),
