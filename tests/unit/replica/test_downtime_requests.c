@@ -231,7 +231,9 @@ static void test_reads_do_not_wait_after_a_failover(void **state)
 
 static void test_reads_do_not_wait_where_no_key_has_a_ttl(void **state)
 {
-    grant(all, begin(state), GRANTED, TTL_MS);
+    uint32_t leader = begin(state);
+
+    grant(all, leader, GRANTED, TTL_MS);
     stop_for(HOUR_MS);
     for (uint32_t n = 0; n < all->count; n++)
         replicas_start(all, n);
