@@ -286,12 +286,16 @@ is "ids in hexadecimal" 'true true' "$(jq -r '"\(.cluster_id | test("^[0-9a-f]{3
     "\(.digest | test("^[0-9a-f]{32}$"))"' "$work/body")"
 keys=$(jq .keys "$work/body")
 digest=$(jq -r .digest "$work/body")
+# A worker may answer a write before the Raft thread has published its status.
+node_has() {
+    ask 1 GET /node
+    [ "$(jq -r ".$1" "$work/body")" = "$2" ]
+}
 ask 1 PUT /kv/counted --data-binary x
-ask 1 GET /node
-is "a new key is counted" $((keys + 1)) "$(jq .keys "$work/body")"
+check "a new key is counted" wait_for 20 node_has keys $((keys + 1))
 check "and changes the digest" test "$(jq -r .digest "$work/body")" != "$digest"
 ask 1 DELETE /kv/counted
-ask 1 GET /node
+wait_for 20 node_has keys "$keys"
 is "without it the digest is what it was" "$keys $digest" "$(jq -r '"\(.keys) \(.digest)"' "$work/body")"
 ask 1 GET /cluster
 is "/cluster has the fields that are promised" \
@@ -451,7 +455,7 @@ check "no other page" refused 403 origin_not_allowed none
 ask 1 GET /kv/a -H 'Host: kv2.example.org'
 check "where names are listed, programs have to use them too" refused 403 host_not_allowed none
 ask 1 DELETE /kv/page
-is "the digest is the same after a restart" "${digest#* }" "$(state_of 1 | cut -d' ' -f2)"
+check "the digest is the same after a restart" wait_for 20 node_has digest "${digest#* }"
 ask 1 GET /kv/bytes
 check "and so are the bytes" cmp -s "$work/all" "$work/body"
 node_stop 1
