@@ -21,7 +21,7 @@ jobs:
         options: >-
           ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request')
           && '["--ci"]'
-          || '["--full --only gcc,tidy", "--full --only tsan", "--full --only fuzz", "--full --only mutants",
+          || '["--full --only gcc,lint,tidy", "--full --only tsan", "--full --only fuzz", "--full --only mutants",
           "--full --only nemeses"]') }}
     name: ${{ matrix.options == '--ci' && 'test' || matrix.options }}
     timeout-minutes: ${{ matrix.options == '--ci' && 45 || 360 }}
