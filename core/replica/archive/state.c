@@ -237,7 +237,7 @@ static void archive__view(const struct replica *r, struct node_view *view)
                               .gaps = a->gaps};
     view->archive.has_vanished = view->archive.is_writer &&
                                  view->archive.answer == ARCHIVE_UNAVAILABLE &&
-                                 survey__finds_it_vanished(r);
+                                 a->inquiry.has_vanished;
     if (backlog__oldest_write(r, UINT64_MAX, &since_us))
         view->archive.lag_us = r->now_us > since_us ? r->now_us - since_us : 1;
     (void)snprintf(view->archive.error, sizeof(view->archive.error), "%s", archive__error(r));

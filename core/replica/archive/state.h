@@ -89,7 +89,8 @@ struct archive_inquiry {
     struct archive_verified verified; /* by this node, or by a leader */
     enum archive_answer answer, leader_answer;
     char problem[ARCHIVE_ERROR_MAX];
-    bool is_wanted; /* by a follower's flush */
+    bool has_vanished; /* The problem is that the archive had data, and is empty now. */
+    bool is_wanted;    /* by a follower's flush */
     unsigned failures;
     uint64_t asked_us, due_us, reread_us;
 };
@@ -233,8 +234,6 @@ struct archive_name writer__new_name(struct replica *r, enum archive_kind kind, 
 void survey__begin(struct replica *r);
 /* The archive's last entry, as the last plan has found it, is not in this log. */
 bool survey__finds_other_history(const struct replica *r);
-/* Whether the last survey has found no object, although the archive had this cluster's data. */
-bool survey__finds_it_vanished(const struct replica *r);
 
 /* verdict.c */
 /* Prepares inquiry.cluster for a new plan. */

@@ -180,7 +180,7 @@ static void begin_writing(struct replica *r)
 }
 
 /* A new beginning would pass for a working archive, although it may be on the wrong disk. */
-bool survey__finds_it_vanished(const struct replica *r)
+static bool has_vanished(const struct replica *r)
 {
     const struct archive_verdict *v = &r->archive->inquiry.verdict;
 
@@ -199,6 +199,7 @@ static void await_return(struct replica *r)
         return;
     }
     verdict__note(r, ARCHIVE_UNAVAILABLE, why);
+    r->archive->inquiry.has_vanished = true;
     writer__fail(r, why);
 }
 
@@ -220,7 +221,7 @@ static void on_surveyed(struct replica *r, int status)
         w->claim.challenged_us = prolong_challenge(r, challenged_us);
         verdict__note(r, q->verdict.answer, w->err.text);
         writer__fail(r, q->problem);
-    } else if (survey__finds_it_vanished(r)) {
+    } else if (has_vanished(r)) {
         await_return(r);
     } else if (can_claim(r) && w->claim.term == r->term && !q->verdict.standing.has_claim) {
         w->claim.is_pending = true;

@@ -95,6 +95,7 @@ void verdict__note(struct replica *r, enum archive_answer answer, const char *pr
         log_error("snapshot", "archive.unrecoverable", "a recovery would not give this cluster",
                   LOG_STR("err", problem), LOG_STR("next", archive_next_step(answer)), LOG_END);
     q->answer = answer;
+    q->has_vanished = false;
     r->config.archive.has_seen_data |= answer == ARCHIVE_RECOVERABLE;
     (void)snprintf(q->problem, sizeof(q->problem), "%s", is_no ? problem : "");
     /* Its key may be retired, so the node writes nothing until a survey has read the object. */
