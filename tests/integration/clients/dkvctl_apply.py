@@ -523,7 +523,7 @@ def check_random_apply(node, rng):
     if is_suspect:
         ctl(node, "apply", *operands, stdin="last=1", code=1, says="--replace-all")
     if deletes:
-        ctl(node, "apply", *operands, "--replace-all", "--exclude=absent/", stdin="last=1", code=2, says="no key")
+        ctl(node, "apply", *operands, "--replace-all", "--exclude=absent", stdin="last=1", code=2, says="no key")
         equal(items(node), before)
     result = ctl(node, "apply", *operands, *["--replace-all"] * is_suspect, "-ojson", stdin="last=1")
     equal(ctl(node, "diff", *operands, stdin="last=1").stdout, "")
