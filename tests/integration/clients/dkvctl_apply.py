@@ -392,7 +392,9 @@ def test_a_mistyped_exclusion_deletes_nothing(node):
     node.put("typo/secrets/db", "1")
     for name in "secrets", "/secrets/", "./secrets/", "secrets/*", "typo/secrets/", "typo/secrets/db":
         apply(node, "typo/", "A=1", "--prune", "--exclude", name, code=2, says='not protect "typo/secrets/db"')
-    for name in "secret/", "Secrets/", "secrets/bd":
+    for name in ("secret/", "Secrets/", "secrest/", "sekrits", "secrets/bd", "secrets/db/", "secrets//", "db",
+                 "secrets/,certs/"):
+        apply(node, "typo/", "secrets/db=placeholder", "--exclude", name, code=2, says="matches no key")
         apply(node, "typo/", "A=1", "--prune", "--replace-all", "--exclude", name, code=2, says="matches no key")
         ctl(node, "revert", "--revision", "1", "--prefix", "typo/", "--exclude", name, code=2, says="matches no key")
     apply(node, "typo/", "A=1", "--prune", "--exclude", "A", code=1, says="no keys but those of --exclude")
@@ -410,13 +412,18 @@ def test_an_excluded_folder_may_be_empty(node):
     apply(node, "early/", "A=2\nC=1", *flags, says="1 to change, 1 to delete")
     ctl(node, "revert", "--revision", str(first), "--prefix", "early/", "--exclude", "secrets/")
     equal(values(node, "early/"), {b"early/A": b"1"})
-    for name, key in ("secrets/", "vault/db"), ("secrets/", "SECRETS_DB"), ("PASWORD", "PASSWORD"):
-        node.put("early/" + key, "1")
-        apply(node, "early/", "A=1", "--prune", "--exclude", name, code=2, says=f'not protect "early/{key}"')
-        ctl(node, "del", "early/" + key)
+    apply(node, "early/", '{"A": "1", "SECRET": "1", "db": {"host": "a", "port": "1"}, "cart": {"size": "1"}}', *flags)
+    second = json.loads(ctl(node, "put", "-o", "json", "early/B", "1").stdout)["revision"]
+    flags += ["--exclude", "certs/", "--exclude", "db/password"]
+    apply(node, "early/", '{"A": "1", "db": {"host": "b"}}', *flags, says="1 to change, 4 to delete")
+    ctl(node, "revert", "--revision", str(second), "--prefix", "early/", *flags[1:])
+    equal(node.get("early/db/host"), b"a")
+    node.put("early/PASSWORD", "1")
+    apply(node, "early/", "A=1", "--prune", "--exclude", "PASWORD", code=2, says='not protect "early/PASSWORD"')
     node.put("early/secrets/A", "1")
     node.put("early/secrets/db", "1")
-    for name in "secrets/", "early/secrets/":
+    for name in "secrets/", "./secrets/", "early/secrets/", "/early/secrets/":
+        apply(node, "early/secrets/", "db=2", "--exclude", name, code=2, says="not protect")
         apply(node, "early/secrets/", "A=1", "--prune", "--exclude", name, code=2, says="not protect")
     apply(node, "early/secrets/", "A=1", "--prune", "--exclude", "rets/", says="1 to delete")
 
