@@ -94,13 +94,13 @@ void exclusion_check_note(struct exclusion_check *check, const struct plan_step 
     struct dkv_slice relative = without(step->key, check->prefix);
 
     for (uint32_t i = 0; i < check->excluded->names.count; i++) {
-        struct dkv_slice name = without(typed_name(check, i), check->prefix);
+        struct dkv_slice name = typed_name(check, i);
 
         if (check->excluded->names.at[i].has_matched || check->near_keys[i].len > 0)
             continue;
         name = before(without(without(name, slice_of("./")), slice_of("/")), ',');
         /* A new key with a similar name destroys nothing. */
-        if (may_mean(name, relative) ||
+        if (may_mean(without(name, check->prefix), relative) ||
             (step->action != PLAN_CREATE && may_misspell(name, step->key)))
             buf_set(&check->near_keys[i], step->key);
     }

@@ -394,7 +394,7 @@ def test_a_mistyped_exclusion_deletes_nothing(node):
         apply(node, "typo/", "A=1", "--prune", "--exclude", name, code=2, says='not protect "typo/secrets/db"')
     for name in ("secret/", "Secrets/", "secrest/", "sekrits", "secrets/bd", "secrets/db/", "secrets//", "db",
                  "secrets/,certs/"):
-        apply(node, "typo/", "secrets/db=placeholder", "--exclude", name, code=2, says="matches no key")
+        apply(node, "typo/", '{"secrets": {"db": "placeholder"}}', "--exclude", name, code=2, says="matches no key")
         apply(node, "typo/", "A=1", "--prune", "--replace-all", "--exclude", name, code=2, says="matches no key")
         ctl(node, "revert", "--revision", "1", "--prefix", "typo/", "--exclude", name, code=2, says="matches no key")
     apply(node, "typo/", "A=1", "--prune", "--exclude", "A", code=1, says="no keys but those of --exclude")
