@@ -149,11 +149,11 @@ static bool is_outage(const struct replica *r, uint64_t passed_ms)
 }
 
 /* A clock that is behind may show a part of the downtime, and a lease is shortened only once. */
-static bool awaits_clock(const struct replica *r)
+static bool may_await_clock(const struct replica *r)
 {
     const struct downtime *d = &r->lease->downtime;
 
-    return d->ignored_ms == 0 && r->now_us < d->ended_us + CLOCKS_HOLD_US && time__lacks_a_clock(r);
+    return d->ignored_ms == 0 && r->now_us < d->ended_us + CLOCKS_HOLD_US;
 }
 
 static void begin_pass(struct replica *r)
@@ -165,17 +165,20 @@ static void measure(struct replica *r)
 {
     struct downtime *d = &r->lease->downtime;
     uint64_t from_ms = began_ms(d), passed_ms;
+    bool lacks_clock;
 
     d->phase = DOWNTIME_NONE;
     if (from_ms == 0 || r->lease->aging == 0 || replica_common_version(r) < KV_SINCE_DOWNTIME)
         return;
     passed_ms = time__passed_since_ms(r, from_ms);
-    if (is_outage(r, passed_ms) && !awaits_clock(r)) {
+    /* The clocks run, so a second answer could differ, and both branches would be skipped. */
+    lacks_clock = time__lacks_a_clock(r);
+    if (is_outage(r, passed_ms) && !(lacks_clock && may_await_clock(r))) {
         d->phase = DOWNTIME_ENDING;
         d->taken = (struct kv_downtime){passed_ms - d->counted_us / 1000 - 1,
                                         kv_state_revision(&d->before)};
         begin_pass(r);
-    } else if (r->now_us < d->ended_us + CLOCKS_WAIT_US && time__lacks_a_clock(r)) {
+    } else if (r->now_us < d->ended_us + CLOCKS_WAIT_US && lacks_clock) {
         d->phase = DOWNTIME_MEASURING;
     }
 }
@@ -223,8 +226,9 @@ static bool can_end_keys(const struct replica *r)
 
 static bool may_be_outage(const struct replica *r, uint64_t from_ms)
 {
-    return is_outage(r, awaits_clock(r) ? time__may_have_passed_ms(r, from_ms)
-                                        : time__passed_since_ms(r, from_ms));
+    return is_outage(r, may_await_clock(r) && time__lacks_a_clock(r)
+                            ? time__may_have_passed_ms(r, from_ms)
+                            : time__passed_since_ms(r, from_ms));
 }
 
 /* This needs no entry to be applied, so the reads of followers do not wait after a failover. */
