@@ -254,7 +254,8 @@ static void follow_replacement(const struct replica *r, struct replica_peer *pee
     struct replica_member *m = &peer->member;
 
     if (former == NULL || m->other_address[0] == '\0' ||
-        strcmp(former->logged_address, peer->logged_address) == 0)
+        (strcmp(former->logged_address, peer->logged_address) == 0 &&
+         strcmp(former->member.address, m->address) == 0))
         return;
     memcpy(m->other_address, m->address, sizeof(m->other_address));
     memcpy(m->address, peer->logged_address, sizeof(m->address));

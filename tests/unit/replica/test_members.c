@@ -37,6 +37,26 @@ static void test_the_list_is_that_of_the_configuration(void **state)
     replicas_free(all);
 }
 
+static void test_a_second_replacement_keeps_the_address_of_the_first(void **state)
+{
+    struct replicas *all = replicas_new(3);
+    struct replica *r = all->nodes[0].replica;
+
+    (void)state;
+    r->config.addresses = all->members;
+    r->config.addresses_count = all->count;
+    for (raft_id id = 998; id <= 999; id++) {
+        struct raft_members *members = xcalloc(1, sizeof(*members));
+
+        add(members, REPLICA_ID(0), "n1", "a:1");
+        add(members, id, "n3", "new:3");
+        replica__follow_members(r, members);
+        assert_string_equal(replica_member(r, id)->address, "new:3");
+        free(members);
+    }
+    replicas_free(all);
+}
+
 /* n3 goes and n4 comes: what n2 has told of itself is still known. */
 static void test_who_stays_keeps_what_is_known(void **state)
 {
@@ -89,6 +109,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_list_is_that_of_the_configuration),
+        cmocka_unit_test(test_a_second_replacement_keeps_the_address_of_the_first),
         cmocka_unit_test(test_who_stays_keeps_what_is_known),
         cmocka_unit_test(test_a_hello_may_come_before_the_membership),
     };
