@@ -3,19 +3,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/minmax.h"
 #include "cli/ctl/ctl.h"
 #include "cli/term/escape.h"
 #include "conf/suggest.h"
 
-enum { EDITS_MAX = 2 };
-
 void exclusion_check_init(struct exclusion_check *check, const struct key_set *excluded,
-                          struct dkv_slice prefix)
+                          struct dkv_slice prefix, bool sees_all_keys)
 {
     *check = (struct exclusion_check){
         .excluded = excluded,
         .prefix = prefix,
+        .sees_all_keys = sees_all_keys,
         .near_keys = xcalloc(excluded->names.count, sizeof(*check->near_keys))};
 }
 
@@ -51,58 +49,78 @@ static bool may_mean(struct dkv_slice name, struct dkv_slice key)
            (key_is_folder(name) || rest.len == 0 || slice_begins_with(rest, "/"));
 }
 
-/* A folder's name is no misspelling of a key's, as secrets/ is none of SECRET. */
-static bool is_close(const char *word, bool is_folder, struct dkv_slice part, bool ends_key)
+/* Keeps only the last byte of each character, so that a typo is one edit in every script.  Returns
+ * the length, or 0 if the word is too long. */
+static size_t spell(struct dkv_slice text, char word_out[SUGGEST_WORD_MAX + 1])
 {
-    size_t edits_max = is_folder && ends_key ? 0 : strlen(word) < 6 ? 1 : EDITS_MAX;
-    char text[SUGGEST_WORD_MAX + 1];
+    const unsigned char *bytes = text.data;
+    size_t len = 0;
 
-    if (part.len > SUGGEST_WORD_MAX)
-        return false;
-    memcpy(text, part.data, part.len);
-    text[part.len] = '\0';
-    return suggest_distance(word, text) <= edits_max;
+    for (size_t i = 0; i < text.len; i++) {
+        if (i + 1 < text.len && (bytes[i + 1] & 0xc0) == 0x80)
+            continue;
+        if (len == SUGGEST_WORD_MAX)
+            return 0;
+        word_out[len++] = (char)bytes[i];
+    }
+    word_out[len] = '\0';
+    return len;
 }
 
-/* The name is compared with each run of the key's segments, since it may be at the wrong level. */
-static bool may_misspell(struct dkv_slice name, struct dkv_slice key)
+/* The name may be at the wrong level, so each run of the key's segments counts. */
+static bool may_misspell(struct dkv_slice name, struct dkv_slice key, size_t prefix_len)
 {
+    char word[SUGGEST_WORD_MAX + 1], run[SUGGEST_WORD_MAX + 1];
     bool is_folder = key_is_folder(name);
-    char word[SUGGEST_WORD_MAX + 1];
     const char *text = key.data;
+    size_t len, typos_max;
 
     while (key_is_folder(name))
         name.len--;
-    if (name.len == 0 || name.len > SUGGEST_WORD_MAX)
-        return false;
-    memcpy(word, name.data, name.len);
-    word[name.len] = '\0';
-    for (size_t at = 0; at < key.len; at++) {
-        if (at > 0 && text[at - 1] != '/')
+    len = spell(name, word);
+    typos_max = len < 6 ? 1 : 2;
+    for (size_t end = prefix_len > 0 ? prefix_len - 1 : 0; len > 0 && end <= key.len; end++) {
+        /* Neither is ca/ a misspelling of the prefix qa/, nor secrets/ of the key SECRET. */
+        size_t typos = end < prefix_len || (is_folder && end == key.len) ? 0 : typos_max;
+
+        if (end < key.len && text[end] != '/')
             continue;
-        for (size_t end = at + 1; end <= min_u64(key.len, at + name.len + EDITS_MAX); end++) {
-            if ((end == key.len || text[end] == '/') &&
-                is_close(word, is_folder, (struct dkv_slice){text + at, end - at}, end == key.len))
+        for (size_t at = end; at-- > 0;) {
+            if (at > 0 && text[at - 1] != '/')
+                continue;
+            if (spell((struct dkv_slice){text + at, end - at}, run) == 0)
+                break;
+            if (suggest_distance(word, run) <= typos)
                 return true;
         }
     }
     return false;
 }
 
+static bool is_near(const struct exclusion_check *check, struct dkv_slice name,
+                    const struct plan_step *step)
+{
+    name = without(without(name, slice_of("./")), slice_of("/"));
+    if (may_mean(without(name, check->prefix), without(step->key, check->prefix)))
+        return true;
+    /* A new key with a similar name destroys nothing. */
+    return check->sees_all_keys && step->action != PLAN_CREATE &&
+           may_misspell(before(name, '*'), step->key, check->prefix.len);
+}
+
 void exclusion_check_note(struct exclusion_check *check, const struct plan_step *step)
 {
-    struct dkv_slice relative = without(step->key, check->prefix);
-
     for (uint32_t i = 0; i < check->excluded->names.count; i++) {
-        struct dkv_slice name = typed_name(check, i);
+        struct dkv_slice rest = typed_name(check, i);
 
-        if (check->excluded->names.at[i].has_matched || check->near_keys[i].len > 0)
-            continue;
-        name = before(without(without(name, slice_of("./")), slice_of("/")), ',');
-        /* A new key with a similar name destroys nothing. */
-        if (may_mean(without(name, check->prefix), relative) ||
-            (step->action != PLAN_CREATE && may_misspell(name, step->key)))
-            buf_set(&check->near_keys[i], step->key);
+        while (rest.len > 0 && !check->excluded->names.at[i].has_matched &&
+               check->near_keys[i].len == 0) {
+            struct dkv_slice name = before(rest, ',');
+
+            if (is_near(check, name, step))
+                buf_set(&check->near_keys[i], step->key);
+            rest = without(without(rest, name), slice_of(","));
+        }
     }
 }
 

@@ -291,7 +291,7 @@ int revert_compare(struct ctl *ctl, struct revert *revert_out)
     *revert_out = (struct revert){.plan = {.activity = "Reverting", .prefix = ctl_operand(ctl, 0)},
                                   .past = ctl->args.number[FLAG_REVISION]};
     key_set_add_all(&p.excluded, ctl_operand(ctl, 0), ctl->args.exclusions);
-    exclusion_check_init(&p.exclusions, &p.excluded, ctl_operand(ctl, 0));
+    exclusion_check_init(&p.exclusions, &p.excluded, ctl_operand(ctl, 0), true);
     grid_init(&p.grid, titles, ctl->output == OUTPUT_RAW);
     exit = plan_open(&revert_out->plan);
     if (exit == CTL_OK)

@@ -201,7 +201,7 @@ static int compare(struct ctl *ctl, struct diff *diff)
     c.present = key_cursor_of_prefix(ctl, diff->plan.prefix, 0);
     c.present.excluded = &diff->input.excluded;
     exclusion_check_init(&c.exclusions, &diff->input.excluded,
-                         slice_of(prefix != NULL ? prefix : ""));
+                         slice_of(prefix != NULL ? prefix : ""), ctl->args.has[FLAG_PRUNE]);
     grid_init(&c.grid, ctl->args.has[FLAG_SHOW_VALUES] ? with_values : titles,
               ctl->output == OUTPUT_RAW);
     progress_start(&c.progress, "Comparing", "keys", diff->wanted.count);

@@ -393,8 +393,9 @@ def test_a_mistyped_exclusion_deletes_nothing(node):
     for name in "secrets", "/secrets/", "./secrets/", "secrets/*", "typo/secrets/", "typo/secrets/db":
         apply(node, "typo/", "A=1", "--prune", "--exclude", name, code=2, says='not protect "typo/secrets/db"')
     for name in ("secret/", "Secrets/", "secrest/", "sekrits", "secrets/bd", "secrets/db/", "secrets//", "db",
-                 "secrets/,certs/"):
-        apply(node, "typo/", '{"secrets": {"db": "placeholder"}}', "--exclude", name, code=2, says="matches no key")
+                 "secrets/,certs/", "certs/,secrets/", "secert/*"):
+        apply(node, "typo/", '{"secrets": {"db": "placeholder"}}', "--prune", "--exclude", name, code=2,
+              says="matches no key")
         apply(node, "typo/", "A=1", "--prune", "--replace-all", "--exclude", name, code=2, says="matches no key")
         ctl(node, "revert", "--revision", "1", "--prefix", "typo/", "--exclude", name, code=2, says="matches no key")
     apply(node, "typo/", "A=1", "--prune", "--exclude", "A", code=1, says="no keys but those of --exclude")
@@ -423,9 +424,25 @@ def test_an_excluded_folder_may_be_empty(node):
     node.put("early/secrets/A", "1")
     node.put("early/secrets/db", "1")
     for name in "secrets/", "./secrets/", "early/secrets/", "/early/secrets/":
-        apply(node, "early/secrets/", "db=2", "--exclude", name, code=2, says="not protect")
+        apply(node, "early/secrets/", "db=2\nA=1", "--prune", "--exclude", name, code=2, says="not protect")
         apply(node, "early/secrets/", "A=1", "--prune", "--exclude", name, code=2, says="not protect")
     apply(node, "early/secrets/", "A=1", "--prune", "--exclude", "rets/", says="1 to delete")
+
+
+def test_a_typo_in_an_exclusion_is_one_character(node):
+    node.put("script/A", "1")
+    for name, key in ("cles/", "clés/db"), ("праоли/", "пароли/db"), ("密吗/", "密码/db"):
+        node.put("script/" + key, "1")
+        apply(node, "script/", "A=1", "--prune", "--exclude", name, code=2, says=f'not protect "script/{key}"')
+    apply(node, "script/", "A=1", "--prune", "--exclude", "证书/", says="3 to delete")
+
+
+def test_an_exclusion_may_resemble_the_prefix_or_a_key_beside_it(node):
+    apply(node, "local/qa/", "API_KEY=1\nAPP_ENV=1\nAPP_KEY=1")
+    apply(node, "local/qa/", "API_KEY=2", "--exclude", "APP_KEY", says="1 to change")
+    apply(node, "local/qa/", "API_KEY=3", "--prune", "--exclude", "APP_KEY", "--exclude", "ca/", "--exclude", "local/",
+          says="1 to change, 1 to delete")
+    equal(values(node, "local/"), {b"local/qa/API_KEY": b"3", b"local/qa/APP_KEY": b"1"})
 
 
 def test_exclusions_are_whole_keys_without_a_prefix(node):
