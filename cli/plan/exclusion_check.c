@@ -49,25 +49,35 @@ static bool may_mean(struct dkv_slice name, struct dkv_slice key)
            (key_is_folder(name) || rest.len == 0 || slice_begins_with(rest, "/"));
 }
 
-/* Keeps only the last byte of each character, so that a typo is one edit in every script.  Returns
- * the length, or 0 if the word is too long. */
-static size_t spell(struct dkv_slice text, char word_out[SUGGEST_WORD_MAX + 1])
+/* Writes one byte for each character, so that a typo is one edit in every script.  Beyond ASCII that
+ * byte is the character's place in the name.  Returns the length, or 0 if the word is too long. */
+static size_t spell(struct dkv_slice text, struct dkv_slice name,
+                    char word_out[SUGGEST_WORD_MAX + 1])
 {
     const unsigned char *bytes = text.data;
     size_t len = 0;
 
-    for (size_t i = 0; i < text.len; i++) {
-        if (i + 1 < text.len && (bytes[i + 1] & 0xc0) == 0x80)
-            continue;
+    for (size_t at = 0, end; at < text.len; at = end) {
+        const char *place;
+
         if (len == SUGGEST_WORD_MAX)
             return 0;
-        word_out[len++] = (char)bytes[i];
+        end = at + 1;
+        if (bytes[at] < 0x80) {
+            word_out[len++] = (char)bytes[at];
+            continue;
+        }
+        while (end < text.len && (bytes[end] & 0xc0) == 0x80)
+            end++;
+        place = memmem(name.data, name.len, bytes + at, end - at);
+        word_out[len++] =
+            (char)(place != NULL ? 0x80 | (place - (const char *)name.data) / 2 : 0xff);
     }
     word_out[len] = '\0';
     return len;
 }
 
-/* The name may be at the wrong level, so each run of the key's segments counts. */
+/* The name may lack its parent folders, so each run of the key's segments counts. */
 static bool may_misspell(struct dkv_slice name, struct dkv_slice key, size_t prefix_len)
 {
     char word[SUGGEST_WORD_MAX + 1], run[SUGGEST_WORD_MAX + 1];
@@ -77,7 +87,7 @@ static bool may_misspell(struct dkv_slice name, struct dkv_slice key, size_t pre
 
     while (key_is_folder(name))
         name.len--;
-    len = spell(name, word);
+    len = spell(name, name, word);
     typos_max = len < 6 ? 1 : 2;
     for (size_t end = prefix_len > 0 ? prefix_len - 1 : 0; len > 0 && end <= key.len; end++) {
         /* Neither is ca/ a misspelling of the prefix qa/, nor secrets/ of the key SECRET. */
@@ -86,11 +96,14 @@ static bool may_misspell(struct dkv_slice name, struct dkv_slice key, size_t pre
         if (end < key.len && text[end] != '/')
             continue;
         for (size_t at = end; at-- > 0;) {
+            size_t run_len;
+
             if (at > 0 && text[at - 1] != '/')
                 continue;
-            if (spell((struct dkv_slice){text + at, end - at}, run) == 0)
+            run_len = spell((struct dkv_slice){text + at, end - at}, name, run);
+            if (run_len == 0 || run_len > len + typos)
                 break;
-            if (suggest_distance(word, run) <= typos)
+            if (run_len + typos >= len && suggest_distance(word, run) <= typos)
                 return true;
         }
     }
@@ -108,19 +121,27 @@ static bool is_near(const struct exclusion_check *check, struct dkv_slice name,
            may_misspell(before(name, '*'), step->key, check->prefix.len);
 }
 
+/* A comma may belong to the name, or be meant to separate several. */
+static bool is_any_near(const struct exclusion_check *check, struct dkv_slice names,
+                        const struct plan_step *step)
+{
+    bool is_list = before(names, ',').len < names.len, is_found = is_near(check, names, step);
+
+    while (is_list && !is_found && names.len > 0) {
+        struct dkv_slice name = before(names, ',');
+
+        is_found = is_near(check, name, step);
+        names = without(without(names, name), slice_of(","));
+    }
+    return is_found;
+}
+
 void exclusion_check_note(struct exclusion_check *check, const struct plan_step *step)
 {
     for (uint32_t i = 0; i < check->excluded->names.count; i++) {
-        struct dkv_slice rest = typed_name(check, i);
-
-        while (rest.len > 0 && !check->excluded->names.at[i].has_matched &&
-               check->near_keys[i].len == 0) {
-            struct dkv_slice name = before(rest, ',');
-
-            if (is_near(check, name, step))
-                buf_set(&check->near_keys[i], step->key);
-            rest = without(without(rest, name), slice_of(","));
-        }
+        if (!check->excluded->names.at[i].has_matched && check->near_keys[i].len == 0 &&
+            is_any_near(check, typed_name(check, i), step))
+            buf_set(&check->near_keys[i], step->key);
     }
 }
 

@@ -435,6 +435,14 @@ def test_a_typo_in_an_exclusion_is_one_character(node):
         node.put("script/" + key, "1")
         apply(node, "script/", "A=1", "--prune", "--exclude", name, code=2, says=f'not protect "script/{key}"')
     apply(node, "script/", "A=1", "--prune", "--exclude", "证书/", says="3 to delete")
+    node.put("script/集群/db", "1")
+    apply(node, "script/", "A=1", "--prune", "--exclude", "密码/", says="1 to delete")
+
+
+def test_an_exclusion_may_contain_a_comma(node):
+    node.put("comma/cn=admin,dc=example/password", "1")
+    for name in "cn=admin,dc=example", "./cn=admin,dc=example/", "cn=admin,dc=example/*":
+        apply(node, "comma/", "A=1", "--prune", "--exclude", name, code=2, says="matches no key")
 
 
 def test_an_exclusion_may_resemble_the_prefix_or_a_key_beside_it(node):
