@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "cli/plan/exclusion_check.h"
 #include "cli/plan/key_cursor.h"
 #include "cli/plan/revisions.h"
 #include "cli/revert/writer.h"
@@ -15,7 +14,6 @@ struct planner {
     struct ctl *ctl;
     struct revert *revert;
     struct key_set excluded;
-    struct exclusion_check exclusions;
     struct revisions only; /* empty without that flag */
     /* The keys that differ between the first two are reverted.  With --only, `end` reads its last
      * revision.  Otherwise it reads the present one, and `present` is unused. */
@@ -59,7 +57,6 @@ static int add_step(struct planner *p, const struct difference *d)
     int exit = plan_add(&p->revert->plan, &step);
     char note[120];
 
-    exclusion_check_note(&p->exclusions, &step);
     (void)snprintf(note, sizeof(note), "%s of revision %" PRIu64 "%s%s",
                    human_size(shown->value_bytes).text, shown->revision,
                    d->past.lease[0] != '\0' ? ", with its lease" : "",
@@ -259,8 +256,8 @@ static int compare_states(struct planner *p)
     while (exit == CTL_OK && !(p->past.is_over && p->end.is_over))
         exit = plan_least_key(p);
     /* With --only, the exclusions are those of an apply, and protect nothing that it left alone. */
-    if (exit == CTL_OK && spans == 0)
-        exit = exclusion_check_report(&p->exclusions);
+    if (exit == CTL_OK && spans == 0 && plan_size(&p->revert->plan) > 0)
+        exit = plan_check_exclusions(&p->revert->plan, &p->excluded);
     return exit;
 }
 
@@ -291,7 +288,6 @@ int revert_compare(struct ctl *ctl, struct revert *revert_out)
     *revert_out = (struct revert){.plan = {.activity = "Reverting", .prefix = ctl_operand(ctl, 0)},
                                   .past = ctl->args.number[FLAG_REVISION]};
     key_set_add_all(&p.excluded, ctl_operand(ctl, 0), ctl->args.exclusions);
-    exclusion_check_init(&p.exclusions, &p.excluded, ctl_operand(ctl, 0), true);
     grid_init(&p.grid, titles, ctl->output == OUTPUT_RAW);
     exit = plan_open(&revert_out->plan);
     if (exit == CTL_OK)
@@ -308,7 +304,6 @@ int revert_compare(struct ctl *ctl, struct revert *revert_out)
     key_cursor_fini(&p.end);
     key_cursor_fini(&p.present);
     revisions_fini(&p.only);
-    exclusion_check_fini(&p.exclusions);
     key_set_fini(&p.excluded);
     call_fini(&p.call);
     json_decref(p.obstacles);

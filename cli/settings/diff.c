@@ -4,8 +4,8 @@
 
 #include "base/mem.h"
 #include "cli/files/stream.h"
-#include "cli/plan/exclusion_check.h"
 #include "cli/plan/key_cursor.h"
+#include "cli/settings/exclusion_check.h"
 #include "cli/term/escape.h"
 #include "kv/txn.h"
 
@@ -57,7 +57,7 @@ static int add_step(struct comparison *c, struct plan_step step, uint64_t line)
         show_json(c, &step, old);
     else
         show_row(c, &step, old);
-    exclusion_check_note(&c->exclusions, &step);
+    exclusion_check_note(&c->exclusions, step.key);
     /* A line means nothing without the name of its file. */
     if (!records_add(&c->diff->changed, step.key, step.value, c->ctl->args.count == 1 ? line : 0))
         return spool_report("the changes");
@@ -194,14 +194,12 @@ static int compare(struct ctl *ctl, struct diff *diff)
 {
     static const char *const titles[] = {"ACTION", "KEY", NULL};
     static const char *const with_values[] = {"ACTION", "KEY", "OLD", "NEW", NULL};
-    const char *prefix = ctl->args.text[FLAG_ADD_PREFIX];
     struct comparison c = {.ctl = ctl, .diff = diff};
     int exit;
 
     c.present = key_cursor_of_prefix(ctl, diff->plan.prefix, 0);
     c.present.excluded = &diff->input.excluded;
-    exclusion_check_init(&c.exclusions, &diff->input.excluded,
-                         slice_of(prefix != NULL ? prefix : ""), ctl->args.has[FLAG_PRUNE]);
+    exclusion_check_init(&c.exclusions, &diff->input.excluded, ctl->args.text[FLAG_ADD_PREFIX]);
     grid_init(&c.grid, ctl->args.has[FLAG_SHOW_VALUES] ? with_values : titles,
               ctl->output == OUTPUT_RAW);
     progress_start(&c.progress, "Comparing", "keys", diff->wanted.count);
@@ -269,7 +267,9 @@ int diff_check_prune(const struct ctl *ctl, const struct diff *diff)
                 "server's error; if it is right, add --replace-all\nNothing was written.",
                 input_name(ctl->args.operands[i]));
     }
-    return CTL_OK;
+    if (diff->plan.counts[PLAN_DELETE] == 0)
+        return CTL_OK;
+    return plan_check_exclusions(&diff->plan, &diff->input.excluded);
 }
 
 void diff_fini(struct diff *diff)

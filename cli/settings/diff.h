@@ -23,7 +23,7 @@ struct diff {
 /* Prints what differs.  Returns the exit code, and has said why it failed.  Call diff_fini in any
  * case. */
 int diff_make(struct ctl *ctl, struct diff *diff_out);
-/* Refuses a plan of --prune that probably comes from a wrong file. */
+/* Refuses a plan of --prune that probably comes from a wrong file or a misspelled --exclude. */
 int diff_check_prune(const struct ctl *ctl, const struct diff *diff);
 void diff_fini(struct diff *diff);
 

@@ -5,6 +5,8 @@
 
 #include "base/minmax.h"
 
+#define WORD_MAX 64 /* longer words are nobody's typing mistake */
+
 static char small(char c)
 {
     return c >= 'A' && c <= 'Z' ? (char)(c - 'A' + 'a') : c;
@@ -14,9 +16,9 @@ size_t suggest_distance(const char *source, const char *target)
 {
     size_t source_len = strlen(source), target_len = strlen(target);
     /* Rows i-2, i-1 and i of the table: swapping neighbours looks two rows back. */
-    size_t rows[3][SUGGEST_WORD_MAX + 1];
+    size_t rows[3][WORD_MAX + 1];
 
-    if (source_len > SUGGEST_WORD_MAX || target_len > SUGGEST_WORD_MAX)
+    if (source_len > WORD_MAX || target_len > WORD_MAX)
         return SIZE_MAX;
     for (size_t j = 0; j <= target_len; j++)
         rows[0][j] = j;

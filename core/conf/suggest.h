@@ -7,8 +7,6 @@
 
 #include <stddef.h>
 
-#define SUGGEST_WORD_MAX 64 /* longer words are nobody's typing mistake */
-
 struct suggest {
     const char *word;
     const char *best;

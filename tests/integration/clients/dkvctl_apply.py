@@ -392,10 +392,7 @@ def test_a_mistyped_exclusion_deletes_nothing(node):
     node.put("typo/secrets/db", "1")
     for name in "secrets", "/secrets/", "./secrets/", "secrets/*", "typo/secrets/", "typo/secrets/db":
         apply(node, "typo/", "A=1", "--prune", "--exclude", name, code=2, says='not protect "typo/secrets/db"')
-    for name in ("secret/", "Secrets/", "secrest/", "sekrits", "secrets/bd", "secrets/db/", "secrets//", "db",
-                 "secrets/,certs/", "certs/,secrets/", "secert/*"):
-        apply(node, "typo/", '{"secrets": {"db": "placeholder"}}', "--prune", "--exclude", name, code=2,
-              says="matches no key")
+    for name in "secret/", "Secrets/", "secrets/bd":
         apply(node, "typo/", "A=1", "--prune", "--replace-all", "--exclude", name, code=2, says="matches no key")
         ctl(node, "revert", "--revision", "1", "--prefix", "typo/", "--exclude", name, code=2, says="matches no key")
     apply(node, "typo/", "A=1", "--prune", "--exclude", "A", code=1, says="no keys but those of --exclude")
@@ -413,44 +410,15 @@ def test_an_excluded_folder_may_be_empty(node):
     apply(node, "early/", "A=2\nC=1", *flags, says="1 to change, 1 to delete")
     ctl(node, "revert", "--revision", str(first), "--prefix", "early/", "--exclude", "secrets/")
     equal(values(node, "early/"), {b"early/A": b"1"})
-    apply(node, "early/", '{"A": "1", "SECRET": "1", "db": {"host": "a", "port": "1"}, "cart": {"size": "1"}}', *flags)
-    second = json.loads(ctl(node, "put", "-o", "json", "early/B", "1").stdout)["revision"]
-    flags += ["--exclude", "certs/", "--exclude", "db/password"]
-    apply(node, "early/", '{"A": "1", "db": {"host": "b"}}', *flags, says="1 to change, 4 to delete")
-    ctl(node, "revert", "--revision", str(second), "--prefix", "early/", *flags[1:])
-    equal(node.get("early/db/host"), b"a")
-    node.put("early/PASSWORD", "1")
-    apply(node, "early/", "A=1", "--prune", "--exclude", "PASWORD", code=2, says='not protect "early/PASSWORD"')
+    for name, key in ("secrets/", "vault/db"), ("secrets/", "SECRETS_DB"), ("PASWORD", "PASSWORD"):
+        node.put("early/" + key, "1")
+        apply(node, "early/", "A=1", "--prune", "--exclude", name, code=2, says=f'not protect "early/{key}"')
+        ctl(node, "del", "early/" + key)
     node.put("early/secrets/A", "1")
     node.put("early/secrets/db", "1")
-    for name in "secrets/", "./secrets/", "early/secrets/", "/early/secrets/":
-        apply(node, "early/secrets/", "db=2\nA=1", "--prune", "--exclude", name, code=2, says="not protect")
+    for name in "secrets/", "early/secrets/":
         apply(node, "early/secrets/", "A=1", "--prune", "--exclude", name, code=2, says="not protect")
     apply(node, "early/secrets/", "A=1", "--prune", "--exclude", "rets/", says="1 to delete")
-
-
-def test_a_typo_in_an_exclusion_is_one_character(node):
-    node.put("script/A", "1")
-    for name, key in ("cles/", "clés/db"), ("праоли/", "пароли/db"), ("密吗/", "密码/db"):
-        node.put("script/" + key, "1")
-        apply(node, "script/", "A=1", "--prune", "--exclude", name, code=2, says=f'not protect "script/{key}"')
-    apply(node, "script/", "A=1", "--prune", "--exclude", "证书/", says="3 to delete")
-    node.put("script/集群/db", "1")
-    apply(node, "script/", "A=1", "--prune", "--exclude", "密码/", says="1 to delete")
-
-
-def test_an_exclusion_may_contain_a_comma(node):
-    node.put("comma/cn=admin,dc=example/password", "1")
-    for name in "cn=admin,dc=example", "./cn=admin,dc=example/", "cn=admin,dc=example/*":
-        apply(node, "comma/", "A=1", "--prune", "--exclude", name, code=2, says="matches no key")
-
-
-def test_an_exclusion_may_resemble_the_prefix_or_a_key_beside_it(node):
-    apply(node, "local/qa/", "API_KEY=1\nAPP_ENV=1\nAPP_KEY=1")
-    apply(node, "local/qa/", "API_KEY=2", "--exclude", "APP_KEY", says="1 to change")
-    apply(node, "local/qa/", "API_KEY=3", "--prune", "--exclude", "APP_KEY", "--exclude", "ca/", "--exclude", "local/",
-          says="1 to change, 1 to delete")
-    equal(values(node, "local/"), {b"local/qa/API_KEY": b"3", b"local/qa/APP_KEY": b"1"})
 
 
 def test_exclusions_are_whole_keys_without_a_prefix(node):
