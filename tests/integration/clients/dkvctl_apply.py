@@ -414,7 +414,9 @@ def test_an_excluded_folder_may_be_empty(node):
         node.put("early/" + key, "1")
         apply(node, "early/", "A=1", "--prune", "--exclude", name, code=2, says=f'not protect "early/{key}"')
         ctl(node, "del", "early/" + key)
+    node.put("early/db/port", "1")
     node.put("early/secrets/A", "1")
+    apply(node, "early/", "A=1", *flags, says="1 to delete")
     node.put("early/secrets/db", "1")
     for name in "secrets/", "early/secrets/":
         apply(node, "early/secrets/", "A=1", "--prune", "--exclude", name, code=2, says="not protect")
