@@ -16,9 +16,11 @@ from nodes import SRCDIR, equal
 CRICTL = 'crictl() { pgrep -x "$4"; }\n'
 
 
-def manual_steps(*names, **variables):
+def manual_steps(*names, is_rehearsed=False, **variables):
     """Runs these blocks in one shell, and answers their questions with yes."""
     page = Path(SRCDIR, "docs/migrate-from-etcd.md").read_text().replace("/etc/kubernetes", str(STATE))
+    if is_rehearsed:
+        page = page.replace("snapshot restore etcd.backup", "snapshot restore --end-locks etcd.backup")
     blocks = [re.search(rf"<!-- run: {name} -->\s*```sh\n(.*?)```", page, re.DOTALL)[1] for name in names]
     path = [os.path.dirname(program) for program in (bundles.DKVCTL, shutil.which(os.environ["ETCDCTL"]))]
     return bundles.run("bash", "-ec", CRICTL + "".join(blocks), env={

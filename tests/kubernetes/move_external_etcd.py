@@ -23,7 +23,7 @@ def test_no_pod_restarts_and_a_rollout_works_afterwards():
         flags = re.findall(r"--etcd-\w+=\S+", manual_steps("kubeadm-client"))
         began = time.monotonic()
         kube.stop_apiserver()
-        note(manual_steps("copy", ETCDCTL_ENDPOINTS=address))
+        note(manual_steps("copy", is_rehearsed=True, ETCDCTL_ENDPOINTS=address))
         etcd.close()
         kube.start_apiserver(*flags)
         note(f"the API was down for {time.monotonic() - began:.1f} s")
