@@ -16,6 +16,8 @@ from nodes import WORK, Cluster, equal, note, wait_for
 from purge import ctl
 
 PASSWORD = "never-stored"
+# A node refuses a configuration with a password that everybody may read.
+os.umask(0o077)
 DURABLE = [name for name in ("lmdb", "rocksdb") if os.path.exists(f"{os.environ['DKV_PLUGIN_PATH']}/{name}.so")]
 
 
