@@ -340,8 +340,7 @@ def test_mistakes_in_the_configuration_show_no_secret(server):
 tap = Tap()
 with Server() as s3:
     for test in tests_of(globals()):
-        if "VERSITYGW" in os.environ and test.__name__.startswith("test_credentials_from_"):
-            tap.skip(test.__name__, "only Swift takes a session token that it has not issued")
-        else:
+        # Only Swift takes a session token that it has not issued, so these two belong to the run on Swift.
+        if "VERSITYGW" not in os.environ or not test.__name__.startswith("test_credentials_from_"):
             tap.run(test, s3)
 tap.finish()
