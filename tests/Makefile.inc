@@ -4,7 +4,7 @@ PY_LOG_DRIVER = $(LOG_DRIVER)
 SH_LOG_COMPILER = $(top_srcdir)/tests/watchdog.sh
 LOG_COMPILER = $(SH_LOG_COMPILER) $(SHELL) $(top_srcdir)/tests/tap_skip.sh
 PY_LOG_COMPILER = $(SH_LOG_COMPILER) $(top_srcdir)/tests/python.sh
-EXTRA_DIST += tests/driver.sh tests/python.sh tests/tap_skip.sh tests/watchdog.sh
+EXTRA_DIST += tests/driver.sh tests/python.sh tests/tap_skip.sh tests/tsan.supp tests/watchdog.sh
 TEST_EXTENSIONS = .sh .py
 AM_TESTS_ENVIRONMENT = umask 022; CMOCKA_MESSAGE_OUTPUT=TAP; export CMOCKA_MESSAGE_OUTPUT; \
     DKV_PLUGIN_PATH='$(abs_builddir)/tests/plugindir'; export DKV_PLUGIN_PATH; \

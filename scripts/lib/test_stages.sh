@@ -44,7 +44,7 @@ stage_asan() {
 }
 
 stage_tsan() {
-    TSAN_OPTIONS=halt_on_error=1:abort_on_error=1 run_suite tsan tsan
+    TSAN_OPTIONS=halt_on_error=1:abort_on_error=1:suppressions=$srcdir/tests/tsan.supp run_suite tsan tsan
 }
 
 stage_fuzz() {
