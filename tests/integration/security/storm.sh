@@ -42,7 +42,9 @@ storm() {
         --timeout 100000 "${servers[@]}" >"$work/load.json" 2>"$work/load.err"
     after=$(reign)
     note "before $before, after $after, $(jq -c '{served: .put.count, failed}' "$work/load.json")"
-    [ -n "$before" ] && [ "$after" = "$before" ] && jq -e ".failed == 0 and .put.count >= $CLIENTS" "$work/load.json" >/dev/null
+    # A slow machine falls behind the rate, and the requests that it never sends have not failed.
+    [ -n "$before" ] && [ "$after" = "$before" ] &&
+        jq -e ".failed == (.errors.never_sent // 0) and .put.count >= $CLIENTS" "$work/load.json" >/dev/null
 }
 # A machine that is busy with other things may stand still for seconds, but not each time.
 storms() { storm 2 || storm 10 || storm 30; }
