@@ -50,7 +50,8 @@ debian_configure() {
     ln -sf gcc "$1/usr/bin/cc" &&
         cp "$1/usr/share/base-passwd/passwd.master" "$1/etc/passwd" &&
         cp "$1/usr/share/base-passwd/group.master" "$1/etc/group" &&
-        echo 'hosts: files' >"$1/etc/nsswitch.conf" &&
+        echo 'hosts: files dns' >"$1/etc/nsswitch.conf" &&
+        echo 'nameserver 127.0.0.1' >"$1/etc/resolv.conf" &&
         printf '%s localhost\n' 127.0.0.1 ::1 >"$1/etc/hosts" &&
         cat "$1"/usr/share/ca-certificates/mozilla/*.crt >"$1/etc/ssl/certs/ca-certificates.crt"
 }
