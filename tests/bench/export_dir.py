@@ -43,7 +43,7 @@ def main():
                 path = Path(WORK, f"{count}-{number}")
                 exported, memory = measure(*dkvctl.command(cluster.nodes, "export", "--dir", path, prefix))
                 copied, _ = measure("sh", "-c", 'cp -r "$0" "$0.copy" && sync', path)
-                equal(len(list(path.glob("*/*"))), count)
+                equal(len(list(path.glob("..data/*/*"))), count)
                 rows.append((exported, copied, exported / copied, exported / count * 1e6, memory))
             print(f"| {count:,} |", *(f"{statistics.median(column):.3g} |" for column in zip(*rows)))
 

@@ -241,7 +241,7 @@ choose_size
 grpc_tools
 [ -n "$grpc_client" ] || refuse "${footnotes[0]}"
 etcd_quota=$((etcd_quota + mb * 4000000))
-openssl rand -hex 32 >"$work/key"
+(umask 077 && openssl rand -hex 32 >"$work/key")
 for ((round = 1; round <= rounds; round++)); do
     for size in $(in_turn $((mb / 10)) "$mb"); do
         for figure in $(in_turn dkv etcd); do
