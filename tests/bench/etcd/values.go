@@ -130,7 +130,9 @@ func awaitDelete(ctx context.Context, client *clientv3.Client) {
 }
 
 func (v *valuesRun) follow(instruction string) result {
-	ctx, cancel := context.WithTimeout(context.Background(), v.warmup+v.duration+v.window+patience)
+	// Filling a large store may take longer than the patience alone.
+	allKeys := time.Duration(len(v.store.objects)) * 2 * time.Millisecond
+	ctx, cancel := context.WithTimeout(context.Background(), v.warmup+v.duration+v.window+allKeys+patience)
 	defer cancel()
 	switch name, argument, _ := strings.Cut(instruction, " "); name {
 	case "fill":
