@@ -111,8 +111,9 @@ run_base() {
 }
 
 run_purge() {
+    : >"$work/n0.log"
     # The exit code is 1 while the archive has older objects.
-    [[ $(ctl purge --yes) == *'All members have purged'* ]]
+    ctl purge --yes || grep -q 'All members have purged' "$work/n0.log"
 }
 
 # record_period NAME
