@@ -75,7 +75,7 @@ slowest_first() {
 run_suite() {
     local stage=$1 dir=$work/$2 output=$logs/$1-check.log summary=$1-suite.log tests test rc=0
     # Tests of daemons mostly wait for elections and timeouts, so more of them run than there are cores.
-    local at_once=$((4 * jobs))
+    local at_once=$((3 * jobs))
     [ "$stage" != lint ] || at_once=$jobs
     tests=$(tests_of "$stage" "$2" | pending_among "$stage")
     rm -f "$dir/$summary"

@@ -26,14 +26,25 @@ SETTINGS = "[cluster]\nvalue_max = 4MiB\n[log]\nslow_request = 1ms\n"
 # A busy machine can cause an election at any time.
 ELECTION = r"status of 50[34] "
 # These run only with TEST_FULL, or when they are named.
-FULL_ONLY = {*tests_of(vars(test_users)), test_access.test_a_token_is_edited,
-             test_archive.test_backup_files_and_an_upload_to_the_archive,
-             test_archive.test_a_listed_backup_is_downloaded_with_a_token,
-             test_keys.test_invalid_json_is_pointed_at_also_in_a_later_part,
+FULL_ONLY = {*tests_of(vars(test_users)), *tests_of(vars(test_archive)), *tests_of(vars(test_catching_up)),
+             test_access.test_a_token_is_edited,
              test_access.test_a_search_stays_within_permissions,
+             test_access.test_the_links_stay_in_place_while_the_header_fills,
+             test_keys.test_a_folder_of_large_values_is_read_a_page_at_a_time,
+             test_keys.test_a_prefix_that_is_too_large_to_undo_says_so,
+             test_keys.test_six_windows_follow_their_keys,
+             test_keys.test_a_key_is_polled_while_its_watch_fails,
+             test_keys.test_what_cannot_be_read_again_is_marked,
+             test_keys.test_a_value_of_2_MiB_is_laid_out_in_parts_and_survives_an_edit,
+             test_keys.test_a_pasted_value_of_2_MiB_is_laid_out_in_parts,
+             test_keys.test_invalid_json_is_pointed_at_also_in_a_later_part,
              test_cluster.test_a_majority_has_lost_its_data,
              test_cluster.test_a_slow_member_is_in_the_headline,
+             test_cluster.test_hung_members_do_not_count_as_voters,
+             test_cluster.test_a_node_that_stops_answering,
+             test_cluster.test_members_are_added_promoted_replaced_and_removed,
              test_layout.test_a_view_that_cannot_be_loaded_says_so,
+             test_layout.test_each_view_fits_both_widths_and_themes,
              test_leases.test_thousands_of_leases_are_paged_by_keyboard,
              test_leases.test_a_restricted_token_sees_only_its_leases_and_locks}
 

@@ -1,4 +1,5 @@
 """dkvctl's counters, sessions and ranges, also beside nodes that are too old for them."""
+# stages: gcc full:asan tsan
 import contextlib
 import http.server
 import json

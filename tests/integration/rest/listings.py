@@ -1,4 +1,5 @@
 """GET /locks, GET /backups and dkvctl snapshot list."""
+# stages: gcc full:asan tsan
 import base64
 import concurrent.futures
 import http.client

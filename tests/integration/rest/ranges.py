@@ -2,6 +2,7 @@
 
 TEST_SEEDS="$(seq 20)" tries more cases.
 """
+# stages: gcc full:asan tsan
 import base64
 import contextlib
 import http.client

@@ -1,5 +1,6 @@
 """Watches that begin with the present keys, in the REST API, in dkvctl, and in the manual's examples."""
 # needs: node
+# stages: gcc full:asan tsan
 import contextlib
 import ctypes
 import json

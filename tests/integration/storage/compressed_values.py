@@ -1,5 +1,6 @@
 """Clients and limits see plain values, although the nodes store frames. A corrupted frame is repaired."""
 # needs: plugin:lmdb module:grpc module:etcd3
+# stages: gcc full:asan tsan
 import concurrent.futures
 import contextlib
 import ctypes
