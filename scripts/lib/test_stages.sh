@@ -72,6 +72,7 @@ stage_clients() {
 stage_etcd() {
     local script
     for script in tests/etcd/clients/*.sh; do
+        [[ $mode != ci || $script != */patroni.sh ]] || continue
         [ ! -x "$script" ] || run_script etcd "$script"
     done
 }

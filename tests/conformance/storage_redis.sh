@@ -1,5 +1,6 @@
 #!/bin/sh
 # The suite on a real server.
+# stages: main full:gcc full:asan tsan
 . "${DKV_SRCDIR:?}/tests/conformance/redis_server.sh"
 
 # These open the store 2,500 times, and fill it with many keys.

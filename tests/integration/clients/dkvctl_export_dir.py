@@ -1,5 +1,5 @@
 """dkvctl export --dir."""
-# stages: gcc full:asan
+# stages: full:gcc full:asan
 import contextlib
 import ctypes
 import os
