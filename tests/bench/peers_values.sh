@@ -17,7 +17,8 @@ values_check_options() {
 
 # A row must not pay for the work of an earlier one.
 values_pause() {
-    wait_for 120 is_idle && sync -f "$work"
+    wait_for 120 is_idle || { say "the nodes of $store have not become idle" && return 1; }
+    sync -f "$work"
 }
 
 # The puts of peak always run, because the other rows need a history and a log that has been reused.
