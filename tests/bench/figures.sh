@@ -83,12 +83,13 @@ cluster_usage() {
             END { printf "%.0f %.0f\n", ticks * 1e6 / hz, bytes }'
 }
 
+# On a slow virtual machine, an idle node takes 2% of a core.
 is_idle() {
     local before after
     read -r before _ < <(cluster_usage)
     sleep 1
     read -r after _ < <(cluster_usage)
-    ((after - before <= 50000))
+    ((after - before <= 100000))
 }
 
 # with_usage COMMAND...: leaves its JSON in $measured, with cpu_us and disk_bytes of all nodes for each request.
