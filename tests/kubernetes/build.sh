@@ -21,7 +21,8 @@ for program in "$@"; do
     case $program in
     *.test) go test -c -vet=off "${flags[@]}" -o "$bin/$program" "./${program%.test}" ;;
     kube*) packages+=("k8s.io/kubernetes/cmd/$program") ;;
-    helm) packages+=(helm.sh/helm/v4/cmd/helm) ;;
+    # Helm does not compile with the libraries of a newer Kubernetes than its own.
+    helm) GOBIN=$bin go install "${flags[@]}" helm.sh/helm/v4/cmd/helm@v4.3.3 ;;
     *) packages+=("./$program") ;;
     esac
 done

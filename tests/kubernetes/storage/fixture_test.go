@@ -52,10 +52,13 @@ type fixture struct {
 	client      *kubernetes.Client
 	reads       *suite.KVRecorder
 	lists       *suite.KubernetesRecorder
+	watches     *suite.WatchRecorder
+	reverseKey  storage.ReverseKeyFunc
 	codec       *faultyCodec
 	prefixer    *suite.PrefixTransformer
 	transformer *swappableTransformer
 	compactor   etcd3.Compactor
+	compactions int64 // the version of compact_rev_key
 }
 
 // Tests begin at the first revision and compact the history, so they cannot share a cluster.
@@ -85,7 +88,9 @@ func newFixture(t *testing.T) *fixture {
 	f := &fixture{t: t, ctx: t.Context(), client: client, codec: newCodec(t)}
 	f.lists = suite.NewKubernetesRecorder(client.Kubernetes)
 	f.reads = suite.NewKVRecorder(client.KV, f.lists)
-	client.Kubernetes, client.KV = f.lists, f.reads
+	f.watches = suite.NewWatchRecorder(client.Watcher)
+	client.Kubernetes, client.KV, client.Watcher = f.lists, f.reads, f.watches
+	f.reverseKey = suite.PodReverseKeyFunc(keyPrefix, true)
 	f.prefixer = suite.NewPrefixTransformer([]byte(valuePrefix), false)
 	f.transformer = &swappableTransformer{}
 	f.transformer.swap(f.prefixer)
@@ -97,6 +102,7 @@ func newFixture(t *testing.T) *fixture {
 	store, err := etcd3.New(client, compactorOf{f}, f.codec,
 		func() runtime.Object { return &example.Pod{} },
 		func() runtime.Object { return &example.PodList{} },
+		func(key string) (string, string, error) { return f.reverseKey(key) },
 		"", keyPrefix, pods, f.transformer, leases,
 		etcd3.NewDefaultDecoder(f.codec, versioner), versioner)
 	require.NoError(t, err)
@@ -130,8 +136,9 @@ func parseRevision(t *testing.T, resourceVersion string) int64 {
 // compact does what kube-apiserver does: it writes compact_rev_key, and then compacts.
 func (f *fixture) compact(ctx context.Context, t *testing.T, resourceVersion string) {
 	revision := parseRevision(t, resourceVersion)
-	_, _, compacted, err := etcd3.Compact(ctx, f.client.Client, 0, revision)
+	_, _, compacted, err := etcd3.Compact(ctx, f.client.Client, f.compactions, revision)
 	require.NoError(t, err)
+	f.compactions++
 	require.Equal(t, revision, compacted)
 	if f.compactor != nil {
 		require.Eventually(t, func() bool { return f.compactor.CompactRevision() == revision },
@@ -189,6 +196,11 @@ func (f *fixture) listKeys(ctx context.Context) ([]string, error) {
 func (f *fixture) UpdateTransformer(modify suite.TransformerModifier) func() {
 	f.transformer.swap(modify(f.prefixer))
 	return func() { f.transformer.swap(f.prefixer) }
+}
+
+// UnderlyingStorage implements suite.InterfaceWithPrefixTransformer.
+func (f *fixture) UnderlyingStorage() storage.Interface {
+	return f.Interface
 }
 
 // UpdatePrefixTransformer implements suite.InterfaceWithPrefixTransformer.

@@ -47,7 +47,6 @@ func TestStore(t *testing.T) {
 	runEach(t,
 		suite.RunTestCreateWithTTL,
 		suite.RunTestCreateWithKeyExist,
-		suite.RunTestGet,
 		suite.RunTestUnconditionalDelete,
 		suite.RunTestConditionalDelete,
 		suite.RunTestDeleteWithSuggestion,
@@ -71,7 +70,6 @@ func TestStore(t *testing.T) {
 		suite.RunTestDelayedWatchDelivery,
 		suite.RunTestWatchContextCancel,
 		suite.RunTestWatcherTimeout,
-		suite.RunTestWatchDeleteEventObjectHaveLatestRV,
 		suite.RunTestWatchInitializationSignal,
 		suite.RunTestClusterScopedWatch,
 		suite.RunTestNamespaceScopedWatch,
@@ -79,6 +77,18 @@ func TestStore(t *testing.T) {
 	)
 	run(t, suite.RunTestCreate, func(t *testing.T, f *fixture) {
 		suite.RunTestCreate(f.ctx, t, f, f.checkStored)
+	})
+	run(t, suite.RunTestGet, func(t *testing.T, f *fixture) {
+		suite.RunTestGet(f.ctx, t, f, f.increaseRevision)
+	})
+	run(t, suite.RunTestDeleteOnce, func(t *testing.T, f *fixture) {
+		suite.RunTestDeleteOnce(f.ctx, t, f, "", f.codec)
+	})
+	run(t, suite.RunTestUpdateOnce, func(t *testing.T, f *fixture) {
+		suite.RunTestUpdateOnce(f.ctx, t, f, "", f.codec)
+	})
+	run(t, suite.RunTestOptimisticConcurrency, func(t *testing.T, f *fixture) {
+		suite.RunTestOptimisticConcurrency(f.ctx, t, f, false, f.lists)
 	})
 	run(t, suite.RunTestGuaranteedUpdate, func(t *testing.T, f *fixture) {
 		suite.RunTestGuaranteedUpdate(f.ctx, t, f, f.checkStored)
@@ -91,6 +101,23 @@ func TestStore(t *testing.T) {
 	})
 	run(t, suite.RunTestWatchDispatchBookmarkEvents, func(t *testing.T, f *fixture) {
 		suite.RunTestWatchDispatchBookmarkEvents(f.ctx, t, f, false)
+	})
+	run(t, suite.RunTestWatchMultiKeyTransaction, func(t *testing.T, f *fixture) {
+		suite.RunTestWatchMultiKeyTransaction(f.ctx, t, f, f.client.Client)
+	})
+}
+
+func TestWatchedDeletes(t *testing.T) {
+	for _, withoutPrevKV := range []bool{false, true} {
+		t.Run(fmt.Sprint("withoutPrevKV=", withoutPrevKV), func(t *testing.T) {
+			run(t, suite.RunTestWatchDeleteEventObjectHaveLatestRV, func(t *testing.T, f *fixture) {
+				suite.RunTestWatchDeleteEventObjectHaveLatestRV(f.ctx, t, f, true, withoutPrevKV, f.watches)
+			})
+		})
+	}
+	run(t, suite.RunTestWatchWithoutPrevKVReverseError, func(t *testing.T, f *fixture) {
+		f.reverseKey = func(string) (string, string, error) { return "", "", errInjected }
+		suite.RunTestWatchWithoutPrevKVReverseError(f.ctx, t, f, errInjected)
 	})
 }
 
@@ -131,6 +158,9 @@ func TestCompaction(t *testing.T) {
 	})
 	run(t, suite.RunTestListInconsistentContinuation, func(t *testing.T, f *fixture) {
 		suite.RunTestListInconsistentContinuation(f.ctx, t, f, f.compact)
+	})
+	run(t, suite.RunTestWatchResync, func(t *testing.T, f *fixture) {
+		suite.RunTestWatchResync(f.ctx, t, f, false, false, f.compact, nil, nil)
 	})
 	run(t, suite.RunTestCompactRevision, func(t *testing.T, f *fixture) {
 		f.startCompactor()
