@@ -72,13 +72,24 @@ only_changed()
     done
 }
 
+# included_headers LIST: those that are checked while their source file is parsed, and so need no run of their own.
+# The analyzer would skip their inline functions.
+included_headers()
+{
+    sed -n 's/\.c$/.h/p' "$1" | grep -x -F -f "$1" | xargs -r grep -L 'static inline' | while read -r header; do
+        ! grep -q "^#include .*[\"/]${header##*/}\"" "${header%h}c" || echo "$header"
+    done
+}
+
 case ${1:-} in
 '') c_files | without_legacy_files ;;
 --changed) shift && c_files | without_legacy_files | only_changed ;;
 *) printf '%s\n' "$@" ;;
 esac >"$scratch/files"
-with_targets <"$scratch/files" | in_batches >"$scratch/batches"
-if [ "$(cut -d ' ' -f 3- "$scratch/batches" | wc -w)" != "$(wc -l <"$scratch/files")" ]; then
+included_headers "$scratch/files" >"$scratch/included"
+echo "HeaderFilterRegex: '/($(paste -s -d '|' "$scratch/included" | grep . || echo none))\$'" >>"$scratch/config"
+grep -v -x -F -f "$scratch/included" "$scratch/files" | with_targets | in_batches >"$scratch/batches"
+if [ "$(cut -d ' ' -f 3- "$scratch/batches" | cat - "$scratch/included" | wc -w)" != "$(wc -l <"$scratch/files")" ]; then
     echo "Bail out! the batches do not hold every file"
     exit 1
 fi
