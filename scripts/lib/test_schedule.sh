@@ -77,11 +77,17 @@ run_stages() {
     # A second signal must not interrupt stop_lanes.
     trap 'trap "" INT TERM HUP; exit 130' INT TERM HUP
     say "builds"
-    # One lane compiles while another configures.
+    # One lane compiles while another configures. The earlier releases do not wait for autogen.sh.
+    start_lane 0 built_releases upgrade
+    if ! generate_configure; then
+        note_failure "autogen.sh"
+        stop_lanes
+        await_lanes
+        return
+    fi
     start_lane 0 build_for asan tsan fuzz
     # shellcheck disable=SC2086
     start_lane 0 build_for $stages
-    start_lane 0 build_for upgrade
     await_lanes
 
     start_lane 0 run_stage main gcc asan tsan
