@@ -124,12 +124,14 @@ stage_kubernetes() {
 }
 
 stage_helm() {
-    export KUBE_BIN=$work/kubernetes ETCD=$work/etcd37/etcd ETCDCTL=$work/etcd37/etcdctl
+    export KUBE_BIN=$work/kubernetes ETCD=$work/etcd37/etcd ETCDCTL=$work/etcd37/etcdctl \
+        ETCDUTL=$work/etcd37/etcdutl
     run_script helm tests/kubernetes/own_store.py
     run_script helm tests/kubernetes/move_external_etcd.py
     run_script helm tests/kubernetes/move_stacked_etcd.py
     run_script helm tests/kubernetes/chart_render.py
     run_script helm tests/kubernetes/chart.py
+    run_script helm tests/kubernetes/chart_manual.py
     KUBE_IPV6=1 run_script helm tests/kubernetes/cluster.sh "$KUBE_BIN" run tests/kubernetes/chart.py another_namespace
 }
 

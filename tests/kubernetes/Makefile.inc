@@ -11,8 +11,10 @@ EXTRA_DIST += \
 	tests/kubernetes/kube_client.py \
 	tests/kubernetes/kube_deployment.py \
 	tests/kubernetes/kube_images.py \
+	tests/kubernetes/kube_manual.py \
 	tests/kubernetes/kube_move.py \
 	tests/kubernetes/kube_node.py \
+	tests/kubernetes/kubeadm_node.py \
 	tests/kubernetes/lib.sh \
 	tests/kubernetes/migration.sh \
 	tests/kubernetes/move_external_etcd.py \
@@ -29,6 +31,7 @@ EXTRA_DIST += \
 EXTRA_DIST += \
 	tests/kubernetes/chart.py \
 	tests/kubernetes/chart_commands.sh \
+	tests/kubernetes/chart_manual.py \
 	tests/kubernetes/chart_release.py \
 	tests/kubernetes/chart_render.py \
 	tests/kubernetes/manifest-0.4.yaml \

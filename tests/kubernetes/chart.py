@@ -6,10 +6,10 @@ import time
 from pathlib import Path
 
 import buckets
-from chart_release import CHART, TAG, Release, local_dkvctl, parent_chart
+from chart_release import CHART, TAG, Release, local_dkvctl, parent_chart, run_scenarios
 from kube import BIN, pod_spec, run, wait_for
-from kube_node import PAUSE, cluster
-from nodes import BUILDDIR, SRCDIR, WORK, Tap, equal, tests_of
+from kube_node import PAUSE
+from nodes import BUILDDIR, SRCDIR, WORK, equal
 
 # Several times the 2 s after which `cluster.bootstrap = yes` would start an empty cluster.
 NO_BOOTSTRAP_S = 10
@@ -483,14 +483,4 @@ def test_revocation_and_rotation_of_the_ca(kube, ns, dkv):
     dkv.assert_no_restarts()
 
 
-def in_namespace(kube, test):
-    with kube.namespace(test.__name__.removeprefix("test_").replace("_", "-")) as ns, ns.clean_exits():
-        test(kube, ns, Release(kube, ns))
-
-
-tap = Tap()
-with cluster() as kubernetes:
-    kubernetes.load_image("dkv:" + TAG)
-    for scenario in tests_of(dict(globals())):
-        tap.run(in_namespace, kubernetes, scenario, name=scenario.__name__)
-tap.finish()
+run_scenarios(globals())

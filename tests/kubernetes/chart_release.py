@@ -10,7 +10,8 @@ from pathlib import Path
 
 from kube import ENVIRONMENT, run, wait_for
 from kube_client import Client
-from nodes import BUILDDIR, SRCDIR, WORK, equal
+from kube_node import cluster
+from nodes import BUILDDIR, SRCDIR, WORK, Tap, equal, tests_of
 
 CHART = f"{SRCDIR}/contrib/helm/dkv"
 TAG = "chart"
@@ -116,3 +117,18 @@ class Release:
         address = self.ns.get("pods", f"{self.name}-{pod}")["status"].get("podIP")
         with contextlib.suppress(OSError):
             return address and not socket.create_connection((address, 9500), timeout=5).close()
+
+
+def in_namespace(kube, test):
+    with kube.namespace(test.__name__.removeprefix("test_").replace("_", "-")) as ns, ns.clean_exits():
+        test(kube, ns, Release(kube, ns))
+
+
+def run_scenarios(names):
+    """Each gets the cluster, a namespace of its own, and a release that is not installed yet."""
+    tap = Tap()
+    with cluster() as kube:
+        kube.load_image("dkv:" + TAG)
+        for scenario in tests_of(dict(names)):
+            tap.run(in_namespace, kube, scenario, name=scenario.__name__)
+    tap.finish()

@@ -64,7 +64,7 @@ enter() {
 case $2 in
 build)
     umask 022
-    "$here/build.sh" "$KUBE_BIN" helm kubectl kubelet kube-{apiserver,controller-manager,scheduler,proxy} coredns writer
+    "$here/build.sh" "$KUBE_BIN" helm kube{adm,ctl,let} kube-{apiserver,controller-manager,scheduler,proxy} coredns writer
     build_base
     build_release 0.4.0 c1e78dac
     build_release 0.5.0 630d3f56

@@ -25,7 +25,7 @@ machine_settings() {
     find /proc/sys /sys/module/*/parameters -type f -perm -600 ! -name ns_last_pid ! -name stat_refresh \
         ! -name perf_event_max_sample_rate ! -name tcp_fastopen_key ! -path '*/neigh/*' \
         \( ! -path '*/conf/*' -o -path '*/conf/all/*' \) -exec grep -s '' {} + || :
-    ls -d /var/lib/{kubelet,cni} /var/log/{pods,containers} /etc/cni /usr/libexec/kubernetes \
+    ls -d /var/lib/{kubelet,cni} /var/log/{pods,containers} /etc/{cni,kubernetes} /usr/libexec/kubernetes \
         /sys/fs/cgroup/{,*/}kubepods 2>/dev/null || :
 }
 
@@ -90,6 +90,10 @@ inside() {
     mount -t tmpfs tmpfs /run
     mount --bind "$1/log" /var/log
     mount --bind "$1/lib" /var/lib
+    # kubeadm writes to /etc/kubernetes.
+    cp -a /etc /run/etc
+    rm -rf /run/etc/kubernetes
+    mount --bind /run/etc /etc
     hostname node
     mount_sys
     protect_sysctls

@@ -58,7 +58,7 @@ COREFILE = f"""{Kube.domain} {{
 
 KUBELET = {
     "apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration",
-    "address": Kube.address, "healthzPort": 0, "tlsCertFile": CERT, "tlsPrivateKeyFile": KEY,
+    "address": Kube.address, "tlsCertFile": CERT, "tlsPrivateKeyFile": KEY,
     "authentication": {"x509": {"clientCAFile": CERT}}, "authorization": {"mode": "AlwaysAllow"},
     "containerRuntimeEndpoint": "unix://" + kube_images.SOCKET, "volumePluginDir": f"{STATE}/plugins",
     "staticPodPath": f"{STATE}/manifests",
@@ -119,7 +119,7 @@ def provide_volumes(kube):
             continue
         (STATE / "volumes" / name / "lost+found").mkdir(mode=0o700, parents=True, exist_ok=True)
         kube.create("persistentvolumes", name, spec={
-            "local": {"path": f"{STATE}/volumes/{name}"}, "storageClassName": "local",
+            "local": {"path": f"{STATE}/volumes/{name}"}, "storageClassName": claim["spec"]["storageClassName"],
             "capacity": claim["spec"]["resources"]["requests"], "accessModes": claim["spec"]["accessModes"],
             "claimRef": {key: claim["metadata"][key] for key in ("namespace", "name", "uid")},
             "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [

@@ -1,5 +1,5 @@
 """A Kubernetes with running pods moves from an external etcd to dkv, by the steps of the manual."""
-# needs: ETCD=etcd ETCDCTL=etcdctl plugin:lmdb plugin:tls
+# needs: ETCD=etcd ETCDCTL=etcdctl ETCDUTL=etcdutl plugin:lmdb plugin:tls
 import contextlib
 import os
 import re
@@ -23,10 +23,11 @@ def test_no_pod_restarts_and_a_rollout_works_afterwards():
         flags = re.findall(r"--etcd-\w+=\S+", manual_steps("kubeadm-client"))
         began = time.monotonic()
         kube.stop_apiserver()
-        note(manual_steps("copy", is_rehearsed=True, ETCDCTL_ENDPOINTS=address))
+        note(manual_steps("copy", edits={"restore": "restore --end-locks"}, ETCDCTL_ENDPOINTS=address))
         etcd.close()
         kube.start_apiserver(*flags)
         note(f"the API was down for {time.monotonic() - began:.1f} s")
+    assert "/registry/jobs/default/later" in bundles.admin("list", "/registry/jobs/")
 
 
 isolate()

@@ -1,68 +1,44 @@
-"""A control plane of static pods, as kubeadm lays it out, moves from its etcd to dkv by the steps of the manual."""
-# needs: ETCD=etcd ETCDCTL=etcdctl plugin:lmdb plugin:tls
+"""A control plane of kubeadm moves from its etcd to dkv and back, by the steps of the manual."""
+# needs: ETCD=etcd ETCDCTL=etcdctl ETCDUTL=etcdutl plugin:lmdb plugin:tls
 import os
 import re
 import shutil
+import socket
 import time
+from pathlib import Path
 
 import bundles
-import kube_images
-from kube import BIN, STATE, Namespace, run, wait_for
-from kube_move import manual_steps, undisturbed_pods
-from kube_node import KubeNode, isolate, write
-from nodes import SRCDIR, note
+from etcd_cluster import real_etcd
+from kube import Namespace, run, wait_for
+from kube_manual import blocks
+from kube_move import PAGE, manual_steps, undisturbed_pods
+from kube_node import isolate
+from kubeadm_node import CONTROL_PLANE, PKI, KubeadmNode, version
+from nodes import equal, note
 
-PKI = STATE / "pki"
-CONTROL_PLANE = "kube-apiserver", "kube-controller-manager", "kube-scheduler"
-ETCD_URL = "https://127.0.0.1:2379"
-
-
-def static_pod(name, program, *flags):
-    """Each flag has its own line, which the manual edits."""
-    write(f"manifests/.{name}", f"""apiVersion: v1
-kind: Pod
-metadata: {{name: {name}, namespace: kube-system}}
-spec:
-  hostNetwork: true
-  volumes:
-  - {{name: program, hostPath: {{path: "{program}"}}}}
-  - {{name: state, hostPath: {{path: {STATE}}}}}
-  containers:
-  - name: {name}
-    image: base:test
-    resources: {{requests: {{cpu: 250m}}}}
-    volumeMounts:
-    - {{name: program, mountPath: /{name}, readOnly: true}}
-    - {{name: state, mountPath: {STATE}}}
-    command:
-    - /{name}
-""" + "".join(f"    - {flag}\n" for flag in flags)).rename(STATE / f"manifests/{name}.yaml")
+SYSTEM = Namespace("kube-system")
+MANIFESTS, BEFORE = Path("/etc/kubernetes/manifests"), Path("/etc/kubernetes/before-dkv")
 
 
-class StackedNode(KubeNode):
-    def spawn(self, program, *flags):
-        if program in CONTROL_PLANE:
-            static_pod(program, BIN / program, *flags)
-        else:
-            super().spawn(program, *flags)
-
-    def start_apiserver(self):
-        kube_images.load("base:test", [(BIN / "base.tar").read_bytes()], {})
-        PKI.mkdir()
-        bundles.run(SRCDIR + "/scripts/make-certs", "--client", "client", PKI / "etcd", "server=127.0.0.1")
-        ca, cert, key = (shutil.copy(PKI / "etcd" / made, PKI / name) for made, name in (
-            ("ca.pem", "etcd/ca.crt"), ("client.pem", "apiserver-etcd-client.crt"),
-            ("client.key", "apiserver-etcd-client.key")))
-        static_pod("etcd", shutil.which(os.environ["ETCD"]), f"--data-dir={STATE}/etcd", "--client-cert-auth",
-                   "--listen-client-urls=" + ETCD_URL, "--advertise-client-urls=" + ETCD_URL, f"--trusted-ca-file={ca}",
-                   f"--cert-file={PKI}/etcd/server.pem", f"--key-file={PKI}/etcd/server.key")
-        super().start_apiserver("--etcd-servers=" + ETCD_URL, f"--etcd-cafile={ca}", f"--etcd-certfile={cert}",
-                                f"--etcd-keyfile={key}")
+def replace_etcd_section(section):
+    """Returns the section that it has replaced."""
+    text = SYSTEM.get("configmaps", "kubeadm-config")["data"]["ClusterConfiguration"]
+    old = re.search(r"^etcd:\n( .*\n)+", text, re.MULTILINE)[0]
+    SYSTEM.patch("configmaps", "kubeadm-config", {"data": {"ClusterConfiguration": text.replace(old, section)}})
+    return old
 
 
-def test_no_pod_restarts_and_a_rollout_works_afterwards():
-    kube = StackedNode()
-    kube.start()
+def upgrade_keeps(servers, *pods):
+    """kubeadm writes all manifests again, even for the present version."""
+    # isolate.sh needs cgroup v1, and this node runs its own CoreDNS.
+    checks = "SystemVerification,CoreDNSUnsupportedPlugins,CoreDNSMigration"
+    run("kubeadm", "upgrade", "apply", "--yes", "--ignore-preflight-errors=" + checks, version())
+    assert f"--etcd-servers={servers}\n" in (MANIFESTS / "kube-apiserver.yaml").read_text()
+    wait_for(lambda: SYSTEM.ready_pods() == [name + "-node" for name in pods], f"only {pods}")
+
+
+def move_to_dkv(kube):
+    """Returns the section of kubeadm's configuration that named the old etcd."""
     with undisturbed_pods(kube):
         bundles.start_three()
         servers = re.search(r"--etcd-servers=(\S+)", manual_steps("kubeadm-client"))[1]
@@ -73,9 +49,43 @@ def test_no_pod_restarts_and_a_rollout_works_afterwards():
         manual_steps("kubeadm-start", DKV_SERVERS=servers)
         kube.await_apiserver()
         note(f"the API was down for {time.monotonic() - began:.1f} s")
-    wait_for(lambda: Namespace("kube-system").ready_pods() == [name + "-node" for name in CONTROL_PLANE],
-             "a control plane without etcd")
+    section = re.sub(r"endpoints: .*", f"endpoints: {servers.split(',')}", blocks(PAGE, "kubeadm-config"))
+    stacked = replace_etcd_section(section)
+    upgrade_keeps(servers, *CONTROL_PLANE)
     run("pgrep", "-x", "etcd", code=1)
+    assert "/registry/jobs/default/later" in bundles.admin("list", "/registry/jobs/")
+    return stacked
+
+
+def go_back(kube, stacked):
+    peer, url = f"https://{kube.address}:2380", "https://127.0.0.1:2379"
+    with undisturbed_pods(kube, "back"):
+        for name in CONTROL_PLANE:
+            (MANIFESTS / f"{name}.yaml").unlink()
+        wait_for(lambda: not run("pgrep", "-x", "kube-apiserver", code=None), "the end of kube-apiserver")
+        with real_etcd(os.environ["ETCD"]) as address:
+            manual_steps("back-save", ETCD_URL="http://" + address)
+        manual_steps("back-directory", NAME="node", PEER_URL=peer, CLUSTER="node=" + peer)
+        shutil.move("/var/lib/etcd", "/var/lib/etcd.old")
+        shutil.move("new.etcd", "/var/lib/etcd")
+        shutil.move(BEFORE / "etcd.yaml", MANIFESTS)
+        kube.await_start(lambda: socket.create_connection(("127.0.0.1", 2379)), "etcd")
+        manual_steps("back-copy", ETCD_URL=url, edits={'"$ETCD_URL"': f'"$ETCD_URL" --cacert {PKI}/etcd/ca.crt '
+                     f"--cert {PKI}/apiserver-etcd-client.crt --key {PKI}/apiserver-etcd-client.key"})
+        for name in list(bundles.running):
+            bundles.stop(name)
+        for name in CONTROL_PLANE:
+            shutil.move(BEFORE / f"{name}.yaml", MANIFESTS)
+        kube.await_apiserver()
+    equal(Namespace("default").get("deployments", "app")["metadata"]["generation"], 2, "the rollout on dkv")
+    replace_etcd_section(stacked)
+    upgrade_keeps(url, "etcd", *CONTROL_PLANE)
+
+
+def test_no_pod_restarts_and_kubeadm_upgrades_on_both_stores():
+    kube = KubeadmNode()
+    kube.start()
+    go_back(kube, move_to_dkv(kube))
 
 
 isolate()
