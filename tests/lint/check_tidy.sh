@@ -73,9 +73,10 @@ only_changed()
 }
 
 # included_headers LIST: those that are checked while their source file is parsed, and so need no run of their own.
-# The analyzer would skip their inline functions.
+# The analyzer would skip their inline functions. In a build in the tree, those of core/ count as system headers.
 included_headers()
 {
+    [ ! -f config.status ] || return 0
     sed -n 's/\.c$/.h/p' "$1" | grep -x -F -f "$1" | xargs -r grep -L 'static inline' | while read -r header; do
         ! grep -q "^#include .*[\"/]${header##*/}\"" "${header%h}c" || echo "$header"
     done
@@ -99,6 +100,8 @@ if ! MAKEFLAGS='' make -s -k -O -j"$(nproc)" -C "$builddir" -o Makefile -f Makef
     >"$scratch/said" 2>&1; then
     status=1
     sed -e '/ generated\.$/d' -e "s|$srcdir/||" "$scratch/said" >>"$findings"
+else
+    sed "s|.*|$builddir/tidy/&.ok|" "$scratch/included" | xargs -r -d '\n' touch
 fi
 lint_result "clang-tidy finds nothing in $(wc -l <"$scratch/files") files"
 
