@@ -106,6 +106,7 @@ def test_the_ca_moves_into_a_directory(kube, ns, dkv):
         dkvctl bundle revoke --dir prod --yes app""")
     with dkv.forwarded_ports():
         local_dkvctl("--config", directory / "prod/clients/app/dkvctl.conf", "put", "a", "b", code=6)
+        local_dkvctl("--config", directory / "prod/admin.conf", "put", "a", "b")
 
 
 run_scenarios(globals())

@@ -18,6 +18,7 @@ from nodes import equal, note
 
 SYSTEM = Namespace("kube-system")
 MANIFESTS, BEFORE = Path("/etc/kubernetes/manifests"), Path("/etc/kubernetes/before-dkv")
+APISERVER, ETCD_FLAG = "kube-apiserver.yaml", re.compile(r"(--etcd-\w+=)(.*)")
 
 
 def replace_etcd_section(section):
@@ -33,7 +34,7 @@ def upgrade_keeps(servers, *pods):
     # isolate.sh needs cgroup v1, and this node runs its own CoreDNS.
     checks = "SystemVerification,CoreDNSUnsupportedPlugins,CoreDNSMigration"
     run("kubeadm", "upgrade", "apply", "--yes", "--ignore-preflight-errors=" + checks, version())
-    assert f"--etcd-servers={servers}\n" in (MANIFESTS / "kube-apiserver.yaml").read_text()
+    assert f"--etcd-servers={servers}\n" in (MANIFESTS / APISERVER).read_text()
     wait_for(lambda: SYSTEM.ready_pods() == [name + "-node" for name in pods], f"only {pods}")
 
 
@@ -60,8 +61,9 @@ def move_to_dkv(kube):
 def go_back(kube, stacked):
     peer, url = f"https://{kube.address}:2380", "https://127.0.0.1:2379"
     with undisturbed_pods(kube, "back"):
-        for name in CONTROL_PLANE:
-            (MANIFESTS / f"{name}.yaml").unlink()
+        aside = shutil.copytree(MANIFESTS, Path("on-dkv"))
+        for manifest in MANIFESTS.iterdir():
+            manifest.unlink()
         wait_for(lambda: not run("pgrep", "-x", "kube-apiserver", code=None), "the end of kube-apiserver")
         with real_etcd(os.environ["ETCD"]) as address:
             manual_steps("back-save", ETCD_URL="http://" + address)
@@ -74,8 +76,10 @@ def go_back(kube, stacked):
                      f"--cert {PKI}/apiserver-etcd-client.crt --key {PKI}/apiserver-etcd-client.key"})
         for name in list(bundles.running):
             bundles.stop(name)
-        for name in CONTROL_PLANE:
-            shutil.move(BEFORE / f"{name}.yaml", MANIFESTS)
+        old, apiserver = dict(ETCD_FLAG.findall((BEFORE / APISERVER).read_text())), aside / APISERVER
+        equal(len(old), 4)
+        apiserver.write_text(ETCD_FLAG.sub(lambda flag: flag[1] + old[flag[1]], apiserver.read_text()))
+        shutil.copytree(aside, MANIFESTS, dirs_exist_ok=True)
         kube.await_apiserver()
     equal(Namespace("default").get("deployments", "app")["metadata"]["generation"], 2, "the rollout on dkv")
     replace_etcd_section(stacked)
