@@ -3,13 +3,6 @@
 # stages: main lint distcheck
 . "$(dirname "$0")/lib.sh"
 
-# anchors FILE: the headings outside of code blocks, as link targets
-anchors()
-{
-    awk '/^ *```/ { in_code = !in_code }
-        !in_code && sub(/^#+ /, "") { gsub(/[^A-Za-z0-9_ -]/, ""); gsub(/ /, "-"); print tolower($0) }' "$1"
-}
-
 # dead_links: of the files whose names are on standard input
 dead_links()
 {
@@ -17,11 +10,27 @@ dead_links()
         target=${link%%#*}
         path=${file%/*}/${target:-${file##*/}}
         if [ ! -e "$path" ]; then
-            echo "$file: $link does not exist"
-        elif [ "$target" != "$link" ] && ! anchors "$path" | grep -qxF -e "${link#*#}"; then
-            echo "$file: $link is not a heading"
+            echo "missing $file $link"
+        elif [ "$target" != "$link" ]; then
+            echo "anchor $file $link $path ${link#*#}"
         fi
-    done
+    done | awk '
+        # The anchors of a page are its headings outside of code blocks.
+        function read_anchors(page,    line, in_code) {
+            while ((getline line <page) > 0) {
+                if (line ~ /^ *```/)
+                    in_code = !in_code
+                if (in_code || !sub(/^#+ /, "", line))
+                    continue
+                gsub(/[^A-Za-z0-9_ -]/, "", line)
+                gsub(/ /, "-", line)
+                anchors[page, tolower(line)]
+            }
+            close(page)
+        }
+        $1 == "missing" { print $2 ": " $3 " does not exist"; next }
+        !is_read[$4]++ { read_anchors($4) }
+        !(($4, $5) in anchors) { print $2 ": " $3 " is not a heading" }'
 }
 
 {
