@@ -44,6 +44,7 @@ skips_in() {
 # note_skips STAGE TEST LOG: but for the numbered cases of dkv-plugin-check, which do not apply to every plugin.
 note_skips() {
     local skips line
+    grep -a -q -s -i skip "$3" || return 0
     skips=$(skips_in "$3" | grep -a -v -E '^ok [0-9]+ - [0-9]+: ') || return 0
     while IFS= read -r line; do
         # A clone has no outside vectors. They are required only where DKV_SHARED_DATA names them.

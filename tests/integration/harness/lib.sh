@@ -145,7 +145,7 @@ random_bytes() {
 }
 
 port_is_free() {
-    ! (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null
+    ! { true <>"/dev/tcp/127.0.0.1/$1"; } 2>/dev/null
 }
 
 # Tests run beside each other, and a port whose node is down for a moment looks free. So each test locks a
@@ -286,8 +286,8 @@ get() {
     curl -s -m 30 "http://$1$2"
 }
 
-# lib_send NODE METHOD PATH BODY: sends it on a new connection, which is left in $lib_fd; false if nobody listens.
-# BODY may be @FILE. The answer to HTTP/1.0 comes in one piece, and then the connection ends.
+# lib_send NODE METHOD PATH BODY [HEADER]: sends it on a new connection, which is left in $lib_fd; false if nobody
+# listens. BODY may be @FILE. The answer to HTTP/1.0 comes in one piece, and then the connection ends.
 lib_send() {
     local data=$4 length LC_ALL=C
     { exec {lib_fd}<>"/dev/tcp/${http[$1]%:*}/${http[$1]##*:}"; } 2>/dev/null || return 1
@@ -295,7 +295,7 @@ lib_send() {
     [ "${data:0:1}" != @ ] || length=$(stat -c %s "${data:1}")
     trap '' PIPE # who is there may close at once
     {
-        printf '%s %s HTTP/1.0\r\nHost: n%s\r\nContent-Length: %s\r\n\r\n' "$2" "$3" "$1" "$length"
+        printf '%s\r\n' "$2 $3 HTTP/1.0" "Host: n$1" "Content-Length: $length" "${@:5}" ''
         if [ "${data:0:1}" = @ ]; then cat "${data:1}"; else printf %s "$data"; fi
     } 2>/dev/null 1>&"$lib_fd"
     trap - PIPE
@@ -339,6 +339,9 @@ ask() {
     if [ "$ask_plainly" = 1 ] && [[ $# = 0 || ($# = 2 && $1 = --data-binary) ]]; then
         lib_exchange "$node" "$method" "$path" "${2-}"
         return
+    elif [[ $ask_plainly = 1 && $# = 2 && $1 = -H && $2 = Authorization:* ]]; then
+        lib_exchange "$node" "$method" "$path" '' "$2"
+        return
     fi
     [ "$method" != HEAD ] || set -- -I "$@"
     : >"$work/head"
@@ -349,7 +352,7 @@ ask() {
 # Tests of the cluster, which are not about HTTP, set this to 1: starting curl takes longer than most requests.
 ask_plainly=0
 
-# lib_exchange NODE METHOD PATH BODY: as ask, in the shell.
+# lib_exchange NODE METHOD PATH BODY [HEADER]: as ask, in the shell.
 lib_exchange() {
     local line
     : >"$work/head"

@@ -11,6 +11,7 @@ set -u
 . "$(dirname "$0")/../harness/lib.sh"
 # shellcheck source=tests/integration/upgrade/sample.sh
 . "$(dirname "$0")/sample.sh"
+ask_plainly=1
 need_tool curl jq tar xz
 for name in lmdb memory trie redis cache; do
     [ -e "${DKV_PLUGIN_PATH:-}/$name.so" ] || skip_all "missing: the $name plugin is not built"
