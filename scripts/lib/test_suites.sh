@@ -75,7 +75,8 @@ slowest_first() {
 run_suite() {
     local stage=$1 dir=$work/$2 output=$logs/$1-check.log summary=$1-suite.log tests test rc=0
     # Tests of daemons mostly wait for elections and timeouts, so more of them run than there are cores.
-    local at_once=$((3 * jobs))
+    # Still more would cost CPU time, because nodes and load generators run for as long as their test takes.
+    local at_once=$((5 * jobs / 2))
     [ "$stage" != lint ] || at_once=$jobs
     tests=$(tests_of "$stage" "$2" | pending_among "$stage")
     rm -f "$dir/$summary"
@@ -107,10 +108,12 @@ count_suite() {
 
 # note_test STAGE TEST PATH: its result and skips, and the times that tests/driver.sh has written.
 note_test() {
-    grep -q -s '^:recheck: no' "$3.trs" || note_failed_test "$1" "$2"
-    [ -f "$3.trs" ] || return 0
+    local results=''
+    [ ! -f "$3.trs" ] || read -r -d '' results <"$3.trs"
+    [[ $'\n'$results = *$'\n:recheck: no'* ]] || note_failed_test "$1" "$2"
+    [ -n "$results" ] || return 0
     note_skips "$1" "$2" "$3.log"
-    awk -v name="$1 $2" '/^milliseconds / { printf "%.0f %s\n", $2 / 1000, name }' "$3.trs" >>"$state/times"
+    [[ ! $results =~ [[:space:]]milliseconds\ ([0-9]+) ]] || echo "$((BASH_REMATCH[1] / 1000)) $1 $2" >>"$state/times"
     note_cpu "$1 $2" <"$3.trs"
 }
 
