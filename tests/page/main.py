@@ -25,28 +25,27 @@ from nodes import Cluster, Tap, note, tests_of
 SETTINGS = "[cluster]\nvalue_max = 4MiB\n[log]\nslow_request = 1ms\n"
 # A busy machine can cause an election at any time.
 ELECTION = r"status of 50[34] "
-# These run only with TEST_FULL, or when they are named.
-FULL_ONLY = {*tests_of(vars(test_users)), *tests_of(vars(test_archive)), *tests_of(vars(test_catching_up)),
-             test_access.test_a_token_is_edited,
-             test_access.test_a_search_stays_within_permissions,
-             test_access.test_the_links_stay_in_place_while_the_header_fills,
-             test_keys.test_a_folder_of_large_values_is_read_a_page_at_a_time,
-             test_keys.test_a_prefix_that_is_too_large_to_undo_says_so,
-             test_keys.test_six_windows_follow_their_keys,
-             test_keys.test_a_key_is_polled_while_its_watch_fails,
-             test_keys.test_what_cannot_be_read_again_is_marked,
-             test_keys.test_a_value_of_2_MiB_is_laid_out_in_parts_and_survives_an_edit,
-             test_keys.test_a_pasted_value_of_2_MiB_is_laid_out_in_parts,
-             test_keys.test_invalid_json_is_pointed_at_also_in_a_later_part,
-             test_cluster.test_a_majority_has_lost_its_data,
-             test_cluster.test_a_slow_member_is_in_the_headline,
-             test_cluster.test_hung_members_do_not_count_as_voters,
-             test_cluster.test_a_node_that_stops_answering,
-             test_cluster.test_members_are_added_promoted_replaced_and_removed,
-             test_layout.test_a_view_that_cannot_be_loaded_says_so,
-             test_layout.test_each_view_fits_both_widths_and_themes,
-             test_leases.test_thousands_of_leases_are_paged_by_keyboard,
-             test_leases.test_a_restricted_token_sees_only_its_leases_and_locks}
+# These cover the main views, and what protects secrets and data. The others need TEST_FULL, or must be named.
+QUICK = {test_access.test_signing_in_and_out,
+         test_access.test_a_token_is_created_and_revoked,
+         test_access.test_a_restricted_token_sees_only_its_keys,
+         test_access.test_a_weaker_token_sees_nothing_of_the_previous_one,
+         test_cluster.test_the_overview_has_a_verdict_members_and_plots,
+         test_cluster.test_the_slow_log_shows_paths_as_text,
+         test_cluster.test_a_backup_is_downloaded_and_restored,
+         test_history.test_an_earlier_value_is_compared_and_restored,
+         test_keys.test_the_tree_loads_one_level_at_a_time,
+         test_keys.test_a_folder_hides_its_values_until_a_switch_that_is_remembered,
+         test_keys.test_changes_appear_live,
+         test_keys.test_a_key_is_created_with_a_ttl_edited_and_deleted,
+         test_keys.test_a_prefix_is_deleted_after_a_count,
+         test_keys.test_a_lost_edit_shows_both_values,
+         test_keys.test_hostile_keys_and_values_stay_text_and_survive_an_edit,
+         test_layout.test_a_browser_loads_at_most_150_KB_for_all_views,
+         test_layout.test_another_origin_can_neither_frame_nor_write,
+         test_layout.test_a_value_does_not_run_in_the_origin_of_the_page,
+         test_leases.test_a_lease_shows_its_owner_and_keys_and_is_revoked,
+         test_leases.test_locks_show_holders_and_waiters_and_are_released}
 
 
 def run(test, browser, cluster):
@@ -62,13 +61,13 @@ def run(test, browser, cluster):
 
 def main():
     tap = Tap()
-    left_out = set() if os.environ.get("TEST_FULL") or sys.argv[1:] else FULL_ONLY
+    is_quick = not os.environ.get("TEST_FULL") and not sys.argv[1:]
     with Browser() as browser:
         plain = test_keys, test_history, test_layout, test_cluster, test_catching_up, test_archive
         secure = test_access, test_leases, test_users
         for modules, options in (plain, {}), (secure, {"tokens": True, "tls": True}):
             tests = [test for module in modules for test in tests_of(vars(module))
-                     if tap.selects(test.__name__) and test not in left_out]
+                     if tap.selects(test.__name__) and (test in QUICK or not is_quick)]
             if not tests:
                 continue
             with Cluster(3, "lmdb", SETTINGS, **options) as cluster:

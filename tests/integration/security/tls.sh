@@ -73,7 +73,8 @@ check "with its own it is back" wait_for 60 are_healthy
 
 # --- certificates change while clients go on ---
 
-ROTATIONS=100
+ROTATIONS=10
+[ -z "${TEST_FULL:-}" ] || ROTATIONS=100
 for set in a b; do
     make_certs "$certs" n1
     mkdir "$work/$set"

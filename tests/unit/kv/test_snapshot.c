@@ -1,3 +1,4 @@
+/* stages: main gcc full:asan */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,5 @@
 /* Large snapshots and large runs of entries: what goes on meanwhile, and what bounds them. */
+/* stages: main gcc full:asan */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

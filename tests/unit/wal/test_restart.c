@@ -1,4 +1,5 @@
 /* A start reads what was written and not the whole of its files, and starts do not add files. */
+/* stages: main gcc full:asan */
 #include <stdio.h>
 #include <string.h>
 
