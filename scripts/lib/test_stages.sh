@@ -39,10 +39,12 @@ stage_long() {
 # LeakSanitizer of clang 14 crashes when the thread-local block of a plugin lies at one offset in its page, which it
 # takes for a header of an old glibc (google/sanitizers#1322). It still finds such blocks through the loader.
 stage_asan() {
-    local options=detect_leaks=1:abort_on_error=1:intercept_tls_get_addr=0
+    local options=detect_leaks=1:abort_on_error=1:intercept_tls_get_addr=0 undefined=print_stacktrace=1
     # With the default of 256 MB, nearly every allocation of a test takes fresh pages.
     [ "$mode" != ci ] || options+=:quarantine_size_mb=32
-    ASAN_OPTIONS=$options UBSAN_OPTIONS=print_stacktrace=1 run_suite asan asan
+    # gcc's UBSan ignores log_path beside ASan. If it aborts, ASan writes the report that the harness looks for.
+    [ "$mode" != ci ] || options+=:handle_abort=1 undefined+=:abort_on_error=1
+    ASAN_OPTIONS=$options UBSAN_OPTIONS=$undefined run_suite asan asan
 }
 
 stage_tsan() {
