@@ -22,7 +22,7 @@ jobs:
           ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request')
           && '["--ci"]'
           || '["--full --only gcc,lint,tidy", "--full --only tsan", "--full --only fuzz", "--full --only mutants",
-          "--full --only nemeses", "--full --only asan,etcd,page"]') }}
+          "--full --only nemeses", "--full --only asan,etcd,clients,page"]') }}
     name: ${{ matrix.options == '--ci' && 'test' || matrix.options }}
     timeout-minutes: ${{ matrix.options == '--ci' && 45 || 360 }}
     # The linters are those of Debian 12. Fault injection needs namespaces, loop devices and cgroups.

@@ -66,7 +66,7 @@ stage_fuzz() {
 }
 
 stage_clients() {
-    run_script clients tests/integration/clients/clients.sh
+    [ "$mode" = ci ] || run_script clients tests/integration/clients/clients.sh
     run_script clients tests/integration/clients/examples.py
     run_script clients tests/ordinary/main.py
 }
