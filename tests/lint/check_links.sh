@@ -12,6 +12,8 @@ dead_links()
         if [ ! -e "$path" ]; then
             echo "missing $file $link"
         elif [ "$target" != "$link" ]; then
+            # A folder has no headings, and awk would stop at it.
+            [ -f "$path" ] || path=/dev/null
             echo "anchor $file $link $path ${link#*#}"
         fi
     done | awk '
@@ -36,7 +38,7 @@ dead_links()
 {
     find . -maxdepth 1 -name '*.md'
     find docs plugins -name '*.md'
-} | dead_links >>"$findings"
+} | dead_links >>"$findings" 2>&1
 lint_result "every link has its target"
 
 if [ -f "$builddir/config.status" ]; then

@@ -207,6 +207,9 @@ add_documents
 echo '[gone](docs/reference/log-events.md#gone)' >>"$tree/README.md"
 catches check_links.sh "a link to a missing heading"
 add_documents
+echo '[gone](docs/#gone)' >>"$tree/README.md"
+catches check_links.sh "a link to a heading of a folder"
+add_documents
 echo '/* See docs/gone.md. */' >>"$tree/core/raft/good.c"
 catches check_links.sh "a comment that cites a missing page"
 
