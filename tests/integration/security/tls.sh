@@ -98,7 +98,7 @@ is "certificates that were taken over" "$ROTATIONS" "$rotated"
 kill -INT "$load"
 wait "$load"
 is "requests that failed meanwhile" 0 "$(jq .failed "$work/load.json")"
-check "and many did not" test "$(jq '.put.count + .get.count' "$work/load.json")" -gt 100
+check "and many did not" test "$(jq '.put.count + .get.count' "$work/load.json")" -gt "$ROTATIONS"
 
 echo 'client_certs = optional' >>"$work/n1.conf"
 kill -HUP "${pids[1]}"
