@@ -3,7 +3,7 @@
 A test fails if it leaves anything on the console.  Chromium itself logs each failed request there, so
 a test that provokes some returns a pattern for them.
 
-With PAGE_SCREENSHOTS=DIRECTORY, each view is saved there at both widths and in both themes.
+With TEST_FULL and PAGE_SCREENSHOTS=DIRECTORY, each view is saved there at both widths and in both themes.
 """
 # Chromium aborts its requests when any network interface changes, as it does when a container starts.
 # needs: chromium chromedriver openssl module:selenium namespace:net-if-root
@@ -25,11 +25,13 @@ from nodes import Cluster, Tap, note, tests_of
 SETTINGS = "[cluster]\nvalue_max = 4MiB\n[log]\nslow_request = 1ms\n"
 # A busy machine can cause an election at any time.
 ELECTION = r"status of 50[34] "
-# These cover the main views, and what protects secrets and data. The others need TEST_FULL, or must be named.
+# These cover the main views and their most important guards. The others need TEST_FULL, or must be named.
 QUICK = {test_access.test_signing_in_and_out,
          test_access.test_a_token_is_created_and_revoked,
          test_access.test_a_restricted_token_sees_only_its_keys,
          test_access.test_a_weaker_token_sees_nothing_of_the_previous_one,
+         test_access.test_an_edit_survives_an_expired_token,
+         test_access.test_a_revoked_token_closes_a_dialog_unless_it_has_a_secret,
          test_cluster.test_the_overview_has_a_verdict_members_and_plots,
          test_cluster.test_the_slow_log_shows_paths_as_text,
          test_cluster.test_a_backup_is_downloaded_and_restored,

@@ -1,6 +1,6 @@
 """The procedures and refusals of docs/setup.md."""
 # needs: etcdctl plugin:lmdb
-# stages: full:gcc full:asan tsan
+# stages: gcc full:asan tsan
 # order: first
 import base64
 import itertools
