@@ -66,6 +66,8 @@ stage_fuzz() {
 }
 
 stage_clients() {
+    # A fresh machine compiles Go's standard library, which takes longer than these tests if it is optimized.
+    [ "$mode" != ci ] || export GOFLAGS="${GOFLAGS:-} '-gcflags=all=-N -l -dwarf=false'"
     [ "$mode" = ci ] || run_script clients tests/integration/clients/clients.sh
     run_script clients tests/integration/clients/examples.py
     run_script clients tests/ordinary/main.py
@@ -190,6 +192,9 @@ stage_tidy() {
     [ "$mode" = full ] || set -- --changed
     # The analyzer's whole budget takes several times as long as all other checks.
     [ "$mode" != ci ] || export TIDY_NODES=2500
+    # These find little but style, and spend a quarter of the time, most of it in the system's headers.
+    [ "$mode" != ci ] ||
+        export TIDY_WITHOUT='cert-dcl16-c cert-fio38-c misc-misplaced-const readability-redundant-declaration'
     # Huge pages save clang-tidy a tenth of its time.
     GLIBC_TUNABLES=glibc.malloc.hugetlb=1 run_script tidy tests/lint/check_tidy.sh "$@"
 }
