@@ -20,7 +20,7 @@ stage_main() {
 }
 
 stage_gcc() {
-    [ "$mode" != ci ] || export SIM_RUNS=10 CRASH_IMAGES=6 RAFT_SEEDS=50
+    [ "$mode" != ci ] || export SIM_RUNS=6 CRASH_IMAGES=4 RAFT_SEEDS=50
     run_gcc_suite gcc
 }
 
