@@ -66,8 +66,6 @@ stage_fuzz() {
 }
 
 stage_clients() {
-    # A fresh machine compiles Go's standard library, which takes longer than these tests if it is optimized.
-    [ "$mode" != ci ] || export GOFLAGS="${GOFLAGS:-} '-gcflags=all=-N -l -dwarf=false'"
     [ "$mode" = ci ] || run_script clients tests/integration/clients/clients.sh
     run_script clients tests/integration/clients/examples.py
     run_script clients tests/ordinary/main.py
