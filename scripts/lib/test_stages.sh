@@ -190,7 +190,7 @@ stage_tidy() {
     [ "$mode" = full ] || set -- --changed
     # The analyzer's whole budget takes several times as long as all other checks.
     [ "$mode" != ci ] || export TIDY_NODES=2500
-    # These find little but style, and spend a quarter of the time, most of it in the system's headers.
+    # These find little but style, and are among the slowest checks.
     [ "$mode" != ci ] ||
         export TIDY_WITHOUT='cert-dcl16-c cert-fio38-c misc-misplaced-const readability-redundant-declaration'
     # Huge pages save clang-tidy a tenth of its time.
