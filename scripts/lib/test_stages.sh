@@ -20,7 +20,7 @@ stage_main() {
 }
 
 stage_gcc() {
-    [ "$mode" != ci ] || export SIM_RUNS=6 CRASH_IMAGES=4 RAFT_SEEDS=50
+    [ "$mode" != ci ] || export SIM_RUNS=50
     run_gcc_suite gcc
 }
 
@@ -66,7 +66,7 @@ stage_fuzz() {
 }
 
 stage_clients() {
-    [ "$mode" = ci ] || run_script clients tests/integration/clients/clients.sh
+    run_script clients tests/integration/clients/clients.sh
     run_script clients tests/integration/clients/examples.py
     run_script clients tests/ordinary/main.py
 }
@@ -74,7 +74,6 @@ stage_clients() {
 stage_etcd() {
     local script
     for script in tests/etcd/clients/*.sh; do
-        [[ $mode != ci || $script != */patroni.sh ]] || continue
         [ ! -x "$script" ] || run_script etcd "$script"
     done
 }

@@ -10,7 +10,7 @@ default_stages() {
     case $1 in
     tests/lint/*) test_stages='lint distcheck' ;;
     tests/sim/*.sh) test_stages='main gcc full:asan' ;;
-    tests/conformance/*.sh) test_stages='main gcc full:asan tsan' ;;
+    tests/conformance/*.sh) test_stages='gcc full:asan tsan' ;;
     tests/integration/*.sh | tests/integration/*.py) test_stages='full:gcc asan tsan' ;;
     *.sh | *.py) test_stages='full:gcc asan' ;;
     tests/fuzz/*) test_stages='main full:gcc asan distcheck' ;;

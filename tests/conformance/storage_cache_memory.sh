@@ -1,4 +1,3 @@
 #!/bin/sh
 # So small that entries are evicted all the time.
-# stages: main full:gcc full:asan tsan
 exec "$(dirname "$0")/check_storage.sh" "$@" 'cache(memory)' size=64K

@@ -1,6 +1,4 @@
 #!/bin/sh
+# stages: main gcc full:asan tsan
 # order: first
-
-# Opening the store 2,000 times takes a quarter of the whole time.
-export COSTLY_CASES=40
 exec "$(dirname "$0")/check_storage.sh" "$@" lmdb

@@ -2,7 +2,7 @@
 # With so little memory, most reads go to the files and RocksDB flushes by itself.
 #
 # ThreadSanitizer does not see the atomics of a library that was built without it.
-# stages: full:gcc full:asan
+# stages: gcc full:asan
 # order: first
 
 # Opening the store 2,000 times takes a third of the whole time.

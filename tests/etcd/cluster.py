@@ -1,6 +1,6 @@
 """Maintenance, members and health, with and without a leader."""
 # needs: module:grpc module:etcd3 plugin:lmdb
-# stages: gcc full:asan tsan
+# stages: full:gcc asan tsan
 # order: first
 import hashlib
 import concurrent.futures

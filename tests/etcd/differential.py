@@ -4,7 +4,7 @@ SEEDS and STEPS say how many, STORAGE names the plugin, and ETCD the program to 
 even ones the gateway. Revisions are shown as the reference counts them.
 """
 # needs: ETCD=etcd module:grpc module:etcd3 plugin:lmdb
-# stages: main gcc full:asan
+# stages: gcc full:asan
 import bisect
 import collections
 import contextlib

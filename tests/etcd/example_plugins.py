@@ -1,6 +1,6 @@
 """The plugin guide's filter and durable storage serve peers, and the clients of both APIs."""
 # needs: module:grpc module:etcd3 plugin:lmdb cc make pkg-config
-# stages: full:gcc full:asan
+# stages: gcc full:asan
 import contextlib
 import json
 import os

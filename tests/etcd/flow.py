@@ -1,6 +1,5 @@
 """Calls that wait, deadlines, cancellations and batches of renewals, with low limits in flight."""
 # needs: module:grpc module:etcd3 module:hpack
-# stages: gcc full:asan
 import concurrent.futures
 import contextlib
 import json

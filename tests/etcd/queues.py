@@ -1,6 +1,5 @@
 """What clientv3's Mutex sends beside a long queue gets etcd's answers, and reads none of the other waiters."""
 # needs: ETCD=etcd module:grpc module:etcd3 redis-server redis-cli plugin:redis
-# stages: gcc full:asan
 import os
 import random
 import re

@@ -1,6 +1,5 @@
 """The chart's Job replaces no secret that a release depends on, and an unusable Secret is explained."""
 # needs: plugin:tls openssl namespace:mount namespace:net
-# stages: full:gcc full:asan
 import base64
 import json
 import os

@@ -11,15 +11,6 @@
 grep -n 'rm -f core' configure | sed 's/^/configure:/' >>"$findings"
 lint_result "configure removes no core"
 
-# make dist copies a folder with all that is in it.
-# shellcheck disable=SC2016
-MAKEFLAGS='' make -s -C "$builddir" -o Makefile --eval 'dkv-print: ; @:$(info $(DISTFILES:$(srcdir)/%=%))' dkv-print |
-    tr ' ' '\n' | sed -n 's/^./:(exclude)&/p' >"$scratch/distributed"
-# shellcheck disable=SC2046
-[ ! -e .git ] || git ls-files -- . $(cat "$scratch/distributed") 2>>"$findings" |
-    grep -v -E '(^|/)\.(gitignore|editorconfig)$' | sed 's/$/ is in no list of a Makefile.inc/' >>"$findings"
-lint_result "every file is distributed"
-
 # configure ends with an error, as it should; what it says is looked at.
 mkdir "$scratch/build"
 (cd "$scratch/build" && "$srcdir/configure" --disable-dependency-tracking PKG_CONFIG=/bin/false CC="${CC:-cc}" >out 2>&1 && echo "it is done" >>out)
@@ -29,9 +20,6 @@ for package in libevent-dev libevent-devel libjansson-dev jansson-devel liblmdb-
     grep -q -w -e "$package" "$scratch/build/out" || echo "configure does not name $package" >>"$findings"
 done
 lint_result "configure names what is missing, for Debian and Fedora"
-
-# Each further check runs most of configure again.
-[ -n "${TEST_FULL:-}" ] || lint_done
 
 # pkg-config finds all of these, but the linker takes the broken files first.
 mkdir "$scratch/broken"
@@ -59,4 +47,13 @@ if (cd "$scratch/build" && "$srcdir/configure" ac_cv_sizeof_void_p=4 >out 2>&1) 
     tail -n 3 "$scratch/build/out" >>"$findings"
 fi
 lint_result "a 32-bit target is refused with the reason"
+
+# make dist copies a folder with all that is in it.
+# shellcheck disable=SC2016
+MAKEFLAGS='' make -s -C "$builddir" -o Makefile --eval 'dkv-print: ; @:$(info $(DISTFILES:$(srcdir)/%=%))' dkv-print |
+    tr ' ' '\n' | sed -n 's/^./:(exclude)&/p' >"$scratch/distributed"
+# shellcheck disable=SC2046
+[ ! -e .git ] || git ls-files -- . $(cat "$scratch/distributed") 2>>"$findings" |
+    grep -v -E '(^|/)\.(gitignore|editorconfig)$' | sed 's/$/ is in no list of a Makefile.inc/' >>"$findings"
+lint_result "every file is distributed"
 lint_done

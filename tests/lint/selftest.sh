@@ -1,7 +1,6 @@
 #!/bin/sh
 # A check that cannot fail proves nothing: each is shown a small tree that is right, then the same
 # tree with one rule broken.
-# stages: full:lint distcheck
 . "$(dirname "$0")/lib.sh"
 
 tree=$scratch/tree

@@ -25,12 +25,10 @@ from two_clusters import staging_beside_production
 WORKERS = 16
 FEW_CONNECTIONS = "max_connections = 128\n"
 # A memory limit of 256 MiB lowers max_bytes_in_flight to the same value.
-UNLIMITED = Setup("no memory limit", FEW_CONNECTIONS + "max_bytes_in_flight = 4MiB\n")
-LIMITED = Setup("256 MiB", FEW_CONNECTIONS, has_memory_limit=True)
+SETUPS = [Setup("no memory limit", FEW_CONNECTIONS + "max_bytes_in_flight = 4MiB\n"),
+          Setup("256 MiB", FEW_CONNECTIONS, has_memory_limit=True)]
 if IS_FULL:
-    SETUPS = [UNLIMITED, LIMITED, Setup("default limits"), Setup("default limits in 256 MiB", has_memory_limit=True)]
-else:
-    SETUPS = [UNLIMITED if why_not() else LIMITED]
+    SETUPS += [Setup("default limits"), Setup("default limits in 256 MiB", has_memory_limit=True)]
 
 
 def expect_no_failure(requests):
@@ -197,8 +195,8 @@ def main():
         for role in "follower", "leader":
             title = f"{title_of(leases_outlast_a_short_outage, setup)}, at a {role}"
             tap.run(leases_outlast_a_short_outage, setup, role, name=title, title=title)
-    tap.run(a_proxy_with_a_lower_limit_leaves_no_half_apply, UNLIMITED)
-    tap.run(staging_beside_production, UNLIMITED)
+    tap.run(a_proxy_with_a_lower_limit_leaves_no_half_apply, SETUPS[0])
+    tap.run(staging_beside_production, SETUPS[0])
     tap.finish()
 
 

@@ -1,7 +1,7 @@
 """Nodes on simulated kernels, file systems and providers of OpenSSL."""
 # needs: cc openssl prlimit plugin:lmdb plugin:tls
 # uses: module:swift
-# stages: full:gcc
+# stages: gcc
 import base64
 import hashlib
 import os

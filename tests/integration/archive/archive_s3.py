@@ -1,6 +1,6 @@
 """The S3 plugin against a real server, and the causes that dkvd --archive-check names."""
 # needs: curl openssl module:swift
-# stages: main full:gcc full:asan tsan
+# stages: full:gcc asan tsan
 import email.utils
 import json
 import os

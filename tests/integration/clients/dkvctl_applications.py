@@ -1,5 +1,4 @@
 """dkvctl's counters, sessions and ranges, also beside nodes that are too old for them."""
-# stages: gcc full:asan tsan
 import contextlib
 import http.server
 import json

@@ -1,6 +1,6 @@
 #!/bin/bash
 # dkvctl against three nodes: its commands, its exit codes, and what it does while nodes fail.
-# stages: main gcc full:asan tsan
+# stages: gcc full:asan tsan
 # shellcheck disable=SC2317,SC2016
 set -u
 # shellcheck source=tests/integration/harness/dkvctl_lib.sh

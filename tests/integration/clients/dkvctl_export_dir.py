@@ -1,5 +1,5 @@
 """dkvctl export --dir."""
-# stages: full:gcc full:asan
+# stages: gcc full:asan
 import contextlib
 import ctypes
 import os

@@ -1,6 +1,6 @@
 """Settings as .env and JSON through dkvctl, a shell and python-dotenv; backups as exports; lists of one level."""
 # needs: jq module:dotenv
-# stages: full:gcc full:asan
+# stages: gcc full:asan
 import base64
 import json
 import os

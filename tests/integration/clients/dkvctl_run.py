@@ -1,5 +1,4 @@
 """The commands that dkvctl run and watch --batch start."""
-# stages: gcc full:asan tsan
 import json
 import os
 import random

@@ -1,5 +1,4 @@
 """The retries of dkvctl, and what its import and export refuse or warn of."""
-# stages: gcc full:asan tsan
 import base64
 import http.server
 import json

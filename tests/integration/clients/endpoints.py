@@ -1,6 +1,6 @@
 """dkvctl and the Python package reach the cluster that was meant, and give their secrets to nobody else."""
 # needs: module:h11 nginx
-# stages: main gcc
+# stages: gcc
 import concurrent.futures
 import contextlib
 import os

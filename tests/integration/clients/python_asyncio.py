@@ -1,6 +1,6 @@
 """AsyncClient of contrib/python: cancellations, a loop that never blocks, and many waits on one loop."""
 # needs: module:h11
-# stages: main full:gcc
+# stages: gcc
 import asyncio
 import contextlib
 import os

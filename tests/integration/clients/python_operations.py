@@ -1,6 +1,6 @@
 """Counters, sessions, ranges and reads of many keys with both clients of contrib/python."""
 # needs: module:h11
-# stages: main gcc
+# stages: gcc
 import datetime
 import enum
 import inspect

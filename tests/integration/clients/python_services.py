@@ -1,6 +1,6 @@
 """Watches, mirrors and locks of both clients of contrib/python, also while secrets, names and clusters change."""
 # needs: module:h11
-# stages: main gcc
+# stages: gcc
 import concurrent.futures
 import contextlib
 import copy

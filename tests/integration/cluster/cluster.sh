@@ -2,7 +2,7 @@
 # Three real nodes that are started in any order, killed, stopped, left behind, wiped. At the end of
 # each case all nodes have the same state at the same index, and every acknowledged write.
 #
-# stages: main full:gcc full:asan tsan
+# stages: gcc full:asan tsan
 # order: first
 # shellcheck disable=SC2317
 set -u

@@ -1,5 +1,5 @@
 """Members with other storages or settings, and members that are down, apply the same log."""
-# stages: full:gcc full:asan tsan
+# stages: gcc full:asan tsan
 import contextlib
 import os
 import pathlib

@@ -2,7 +2,7 @@
 # An emptied node founds no second cluster if a member can call it.  Where that could not be
 # prevented, the two clusters exchange nothing, and the younger one is fenced.
 #
-# stages: full:gcc full:asan tsan
+# stages: gcc full:asan tsan
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/harness/lib.sh

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Ranges with a start and an end, and keys of any bytes, on all five storages: one on each node.
 #
-# stages: full:gcc full:asan tsan
+# stages: gcc full:asan tsan
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/etcd/lib.sh

@@ -1,6 +1,6 @@
 """A node's revisions never fall, and a watch can begin with each one that it gives out."""
 # needs: module:grpc module:etcd3 plugin:lmdb
-# stages: full:gcc full:asan tsan
+# stages: gcc full:asan tsan
 import concurrent.futures
 import os
 import signal

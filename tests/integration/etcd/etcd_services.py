@@ -3,7 +3,6 @@
 The functions common_* hold for etcd 3.7 too, which REFERENCE may name. node_* share one node, and cluster_* three.
 """
 # needs: module:grpc module:etcd3 module:hpack
-# stages: gcc full:asan tsan
 import concurrent.futures
 import gzip
 import json

@@ -1,6 +1,5 @@
 #!/bin/bash
 # dkvctl snapshot from-etcd against a real etcd, and its backup in a node that serves etcd's API.
-# stages: gcc full:asan tsan
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/etcd/lib.sh

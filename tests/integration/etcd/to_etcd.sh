@@ -1,6 +1,5 @@
 #!/bin/bash
 # dkvctl snapshot to-etcd against a real etcd. With an etcdutl, also the steps of the manual.
-# stages: full:gcc full:asan tsan
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/etcd/lib.sh

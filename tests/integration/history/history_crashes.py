@@ -1,7 +1,7 @@
 """The history outlasts a crash of all nodes on every backend."""
 # needs: redis-server plugin:redis plugin:lmdb plugin:rocksdb
 # ThreadSanitizer does not see the atomics of RocksDB, which was built without it.
-# stages: full:gcc full:asan
+# stages: full:gcc asan
 import os
 
 from mixed_cluster import log_of, redis

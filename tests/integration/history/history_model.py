@@ -4,7 +4,6 @@ TEST_SEED chooses the run. With the prefix of an installed release 0.4 as its ar
 release, and all its nodes are then stopped and upgraded.
 """
 # needs: plugin:lmdb
-# stages: full:gcc full:asan tsan
 import collections
 import datetime
 import json

@@ -1,6 +1,5 @@
 """Reads and watches that reach the history's files agree with a model that forgets nothing."""
 # needs: module:grpc module:etcd3 plugin:lmdb
-# stages: gcc full:asan tsan
 import collections
 import concurrent.futures
 import glob

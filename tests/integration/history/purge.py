@@ -1,6 +1,5 @@
 """After dkvctl purge, a search of all files finds no old value. purge_long.py runs the longer scenarios."""
 # needs: plugin:lmdb
-# stages: gcc full:asan tsan
 import base64
 import contextlib
 import copy

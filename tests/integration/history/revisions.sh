@@ -2,7 +2,7 @@
 # Lists and reads at a revision are exact on all five storages, with writes between and during pages.
 # Each storage runs on one node of a cluster, and the nodes differ in their threads.
 #
-# stages: full:gcc full:asan tsan
+# stages: gcc full:asan tsan
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/harness/lib.sh

@@ -1,5 +1,4 @@
 """The routes of the history, and the commands that undo mistakes."""
-# stages: gcc full:asan tsan
 import base64
 import datetime
 import json

@@ -1,6 +1,5 @@
 """The history names the writer of each change, and a revert takes back one writer and no lock."""
 # needs: openssl module:grpc module:etcd3
-# stages: gcc full:asan tsan
 import concurrent.futures
 import datetime
 import json

@@ -3,7 +3,7 @@
 # its data to --fresh. The same data serves with and without --tls, and what it prints can be pasted.
 #
 # Sanitizers add nothing to a check of installed files or scripts.
-# stages: full:gcc distcheck
+# stages: gcc distcheck
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/harness/lib.sh

@@ -3,7 +3,6 @@ leader is killed on the way, and two hosts.
 
 A test cannot install units, so a script in place of systemctl runs their ExecStart and ExecStartPost lines."""
 # needs: curl git nginx plugin:lmdb
-# stages: full:gcc full:asan tsan
 import contextlib
 import os
 import re

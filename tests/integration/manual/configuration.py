@@ -1,7 +1,7 @@
 """Runs the files and commands of docs/configuration.md, and the README's lines, in a network of their own."""
 # needs: cc etcdctl make pkg-config redis-cli redis-server namespace:net
 # needs: plugin:lmdb plugin:cache plugin:redis plugin:tls
-# stages: full:gcc full:asan
+# stages: gcc full:asan
 import contextlib
 import os
 import re

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Every procedure of docs/operations.md, with the commands and the configuration of the manual.
 #
-# stages: full:gcc full:asan tsan
+# stages: gcc full:asan tsan
 # order: first
 # uses: systemd-sysusers systemd-tmpfiles
 # shellcheck disable=SC2317

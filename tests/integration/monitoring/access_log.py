@@ -1,6 +1,5 @@
 """log.requests: which lines REST and etcd's API leave, and what a blocked destination does."""
 # needs: jq openssl plugin:tls module:grpc module:etcd3 module:hpack
-# stages: gcc full:asan tsan
 import base64
 import contextlib
 import itertools

@@ -1,6 +1,6 @@
 """promtool evaluates the shipped rules on the series of real nodes, and the critical alerts follow the cluster."""
 # needs: promtool plugin:lmdb
-# stages: full:gcc
+# stages: gcc
 import functools
 import json
 import random

@@ -1,6 +1,5 @@
 """`dkvctl status` and the log say what clients get."""
 # needs: plugin:lmdb
-# stages: gcc full:asan tsan
 import json
 import os
 import pathlib

@@ -1,6 +1,6 @@
 """--check-config and --check-recovery agree with a start on the same input, and change nothing."""
 # needs: cc prlimit plugin:lmdb plugin:tls
-# stages: full:gcc full:asan
+# stages: gcc full:asan
 import os
 import shutil
 import socket

@@ -2,7 +2,7 @@
 # The command line of dkvd: texts, exit codes, origins.  No daemon is started.
 #
 # It gives ThreadSanitizer no concurrent requests to look at.
-# stages: main gcc full:asan distcheck
+# stages: gcc full:asan distcheck
 set -u
 
 dkvd="${DKV_BUILDDIR:?}/dkvd"

@@ -2,7 +2,7 @@
 # SIGHUP: the configuration is read again. What can change does, what cannot is named, what is wrong
 # is named with its place and changes nothing.
 #
-# stages: main gcc full:asan tsan
+# stages: gcc full:asan tsan
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/harness/lib.sh

@@ -2,7 +2,6 @@
 # How a node stops while it has work: with a storage that answers late, with and without threads of its own,
 # asked once or twice. What was taken is there afterwards, and who waits hears how it ended.
 #
-# stages: gcc full:asan tsan
 # order: first
 # shellcheck disable=SC2317
 set -u

@@ -3,7 +3,7 @@
 # options, token files and token bodies.
 #
 # It gives ThreadSanitizer no concurrent requests to look at.
-# stages: gcc full:asan
+# stages: full:gcc asan
 # shellcheck disable=SC2317 # the functions are called through check
 # shellcheck source=tests/integration/harness/lib.sh
 . "$(dirname "$0")/../harness/lib.sh"

@@ -1,6 +1,5 @@
 """With the defaults, no restore, save, purge or missing volume loses data or a backup unasked."""
 # needs: plugin:lmdb strace namespace:mount
-# stages: gcc full:asan tsan
 import contextlib
 import json
 import os

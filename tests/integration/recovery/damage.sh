@@ -2,7 +2,7 @@
 # Storage that is damaged, lost, exchanged for another plugin or full, in a real cluster: it is noticed
 # and named, and the node is back by itself.
 #
-# stages: full:gcc full:asan tsan
+# stages: gcc full:asan tsan
 # order: first
 # shellcheck disable=SC2317
 set -u

@@ -3,7 +3,6 @@
 A long stop of three nodes is a restart with all clocks ahead.
 """
 # needs: plugin:lmdb cc
-# stages: gcc full:asan tsan
 import contextlib
 import http.client
 import json

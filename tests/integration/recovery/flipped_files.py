@@ -3,7 +3,7 @@
 TEST_SEED chooses the bits, and FLIPS says how many each kind gets.
 """
 # needs: plugin:lmdb plugin:tls plugin:file
-# stages: full:gcc full:asan
+# stages: gcc full:asan
 import os
 import random
 import re

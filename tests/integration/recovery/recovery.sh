@@ -3,7 +3,7 @@
 # incomplete or somebody else's: the file, the offset, the entries, and what to do.
 #
 # It leaves out some checks under a sanitizer.
-# stages: main gcc full:asan tsan distcheck
+# stages: gcc full:asan tsan distcheck
 # order: first
 # shellcheck disable=SC2317
 set -u

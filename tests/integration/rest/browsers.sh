@@ -1,6 +1,5 @@
 #!/usr/bin/env bash
 # What browsers get from a node: the page's files with their headers, and writes only from its own origin.
-# stages: gcc full:asan tsan
 # shellcheck disable=SC2317 # functions are run through check
 # shellcheck source=tests/integration/harness/lib.sh
 . "$(dirname "$0")/../harness/lib.sh"

@@ -1,6 +1,5 @@
 """A large delete goes in steps, lets others work between them, and ends once it has begun."""
 # needs: module:grpc module:etcd3 plugin:lmdb
-# stages: full:gcc full:asan tsan
 import socket
 from concurrent.futures import ThreadPoolExecutor
 

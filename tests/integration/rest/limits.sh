@@ -1,7 +1,6 @@
 #!/bin/bash
 # cluster.key_max and cluster.value_max: what one node cannot hold, no node accepts, while they are
 # raised node by node too.
-# stages: gcc full:asan tsan
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/harness/lib.sh

@@ -1,5 +1,4 @@
 """GET /locks, GET /backups and dkvctl snapshot list."""
-# stages: gcc full:asan tsan
 import base64
 import concurrent.futures
 import http.client

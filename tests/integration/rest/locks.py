@@ -1,5 +1,4 @@
 """The queue of a lock across nodes and threads, and the lifetime of the job of dkvctl lock."""
-# stages: gcc full:asan tsan
 import fcntl
 import http.client
 import json

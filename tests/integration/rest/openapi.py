@@ -1,6 +1,5 @@
 """Compares /openapi.json with the router, and validates requests and answers of every operation against it."""
 # needs: module:jsonschema
-# stages: gcc full:asan tsan
 import copy
 import json
 import re

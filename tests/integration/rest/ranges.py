@@ -2,7 +2,6 @@
 
 TEST_SEEDS="$(seq 20)" tries more cases.
 """
-# stages: gcc full:asan tsan
 import base64
 import contextlib
 import http.client

@@ -1,5 +1,4 @@
 """GET /kv/?separator= against a model, with keys of a small alphabet that includes the extreme bytes."""
-# stages: full:gcc full:asan tsan
 import base64
 import random
 

@@ -1,5 +1,5 @@
 """The default sizes of keys and values, when they take effect, and long transactions."""
-# stages: full:gcc full:asan tsan
+# stages: gcc full:asan tsan
 import base64
 import json
 import os

@@ -1,6 +1,5 @@
 """Watches that begin with the present keys, in the REST API, in dkvctl, and in the manual's examples."""
 # needs: node
-# stages: gcc full:asan tsan
 import contextlib
 import ctypes
 import json

@@ -1,6 +1,5 @@
 """A node is closed unless somebody opens it: what it refuses, and how an unset mode follows the cluster."""
 # needs: namespace:net-if-root plugin:tls setpriv
-# stages: gcc full:asan tsan
 import os
 import signal
 import subprocess

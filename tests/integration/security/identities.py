@@ -3,7 +3,6 @@
 REFERENCE may name an etcd 3.7, which must give the same results. Its users are then migrated too.
 """
 # needs: openssl module:grpc module:etcd3
-# stages: gcc full:asan tsan
 import contextlib
 import itertools
 import json

@@ -1,6 +1,5 @@
 """Limits of writes for tokens and users, the list of writers, and wrong passwords, through both APIs and dkvctl."""
 # needs: etcdctl
-# stages: gcc full:asan tsan
 import base64
 import concurrent.futures
 import contextlib

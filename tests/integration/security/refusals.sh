@@ -1,7 +1,6 @@
 #!/bin/bash
 # Who and what is refused: by a real handshake or request each, with the line in the log that says why, and with the
 # count in GET /node.
-# stages: gcc full:asan tsan
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/harness/lib.sh

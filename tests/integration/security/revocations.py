@@ -1,6 +1,6 @@
 """Revocations reach every node and stay, and the cluster warns of certificates that expire."""
 # needs: openssl plugin:lmdb
-# stages: full:gcc full:asan tsan
+# stages: gcc full:asan tsan
 # order: first
 import contextlib
 import http.client

@@ -2,7 +2,7 @@
 # Three nodes over TLS: clients by HTTPS, nodes that have to prove who they are, and certificates that
 # change, break and are revoked while clients go on.
 #
-# stages: main gcc full:asan tsan
+# stages: gcc full:asan tsan
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/harness/lib.sh
@@ -73,8 +73,7 @@ check "with its own it is back" wait_for 60 are_healthy
 
 # --- certificates change while clients go on ---
 
-ROTATIONS=10
-[ -z "${TEST_FULL:-}" ] || ROTATIONS=100
+ROTATIONS=100
 for set in a b; do
     make_certs "$certs" n1
     mkdir "$work/$set"

@@ -1,7 +1,6 @@
 #!/bin/bash
 # One node with TLS whose options and files change while it runs: certificates of clients, a reload that fails, a new
 # certificate, and a new CA as docs/certificates.md describes it.
-# stages: gcc full:asan tsan
 # shellcheck disable=SC2016,SC2119,SC2120,SC2317
 set -u
 # shellcheck source=tests/integration/harness/lib.sh

@@ -3,7 +3,6 @@
 If ETCD names an etcd 3.7, random calls must also get the same answers from both.
 """
 # needs: openssl
-# stages: gcc full:asan tsan
 import concurrent.futures
 import http.client
 import json

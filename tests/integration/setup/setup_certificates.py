@@ -1,6 +1,6 @@
 """Lifetimes, renewal and revocation, as docs/certificates.md describes them."""
 # needs: openssl plugin:lmdb
-# stages: full:gcc full:asan tsan
+# stages: gcc full:asan tsan
 import json
 import os
 import shutil

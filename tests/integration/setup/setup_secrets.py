@@ -1,6 +1,5 @@
 """No bundle or directory takes a secret back, or drops a key of the archive."""
 # needs: plugin:lmdb
-# stages: gcc full:asan tsan
 import json
 import os
 import shutil

@@ -2,7 +2,7 @@
 # The cache storage in a node: what is wrong with its section is said at the start, and beside nodes without
 # a cache it has the same content, under load and after a kill.
 #
-# stages: main gcc full:asan tsan
+# stages: gcc full:asan tsan
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/harness/lib.sh

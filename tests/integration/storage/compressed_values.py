@@ -1,6 +1,5 @@
 """Clients and limits see plain values, although the nodes store frames. A corrupted frame is repaired."""
 # needs: plugin:lmdb module:grpc module:etcd3
-# stages: gcc full:asan tsan
 import concurrent.futures
 import contextlib
 import ctypes

@@ -1,6 +1,5 @@
 """A node whose log is compacted gets another backend. migration_long.py has all pairs and the mishaps."""
 # needs: plugin:lmdb
-# stages: full:gcc full:asan tsan
 import os
 import random
 import re

@@ -3,7 +3,7 @@
 # with, while clients write. Every acknowledged write is there in the end, the same on all nodes, and no
 # node was started again by hand.
 #
-# stages: main full:gcc full:asan tsan
+# stages: gcc full:asan tsan
 # order: first
 # shellcheck disable=SC2317
 set -u

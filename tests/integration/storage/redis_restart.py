@@ -1,6 +1,5 @@
 """A node beside a Redis that restarts, writes no files, or limits its replies."""
 # needs: redis-server redis-cli plugin:redis
-# stages: full:gcc full:asan tsan
 import contextlib
 import http.client
 import json

@@ -31,7 +31,6 @@ STORAGES = {"n1": "lmdb", "n2": "memory", "n3": "trie", "n4": "memory"}
 NUMERIC_REQUESTS = (("POST", "/kv/count?add=1"), ("POST", "/txn", {"then": [{"add": {"key": "count", "by": 1}}]}),
                     ("POST", "/txn", {"if": [{"key": "count", "value": 0}],
                                       "then": [{"put": {"key": "count", "value": "1"}}]}))
-RATE = 100 if os.environ.get("TEST_FULL") else 40
 serial = itertools.count()
 texts = {}
 
@@ -87,7 +86,7 @@ class RestLoad(Load):
     progress = {'"kind": "txn"': 30, '"kind": "lock"': 3, '"kind": "watch"': 30}
 
     def __init__(self, cluster):
-        super().__init__(cluster, "txn_clients.py", str(RATE), *(f"127.0.0.1:{node.port}" for node in cluster.nodes))
+        super().__init__(cluster, "txn_clients.py", "100", *(f"127.0.0.1:{node.port}" for node in cluster.nodes))
 
 
 class EtcdLoad(Load):
@@ -96,7 +95,7 @@ class EtcdLoad(Load):
     progress = {" get ": 10, " done": 10}
 
     def __init__(self, cluster):
-        super().__init__(cluster, "grpc_clients.py", "3", str(RATE // 2), "10", *(node.etcd for node in cluster.nodes))
+        super().__init__(cluster, "grpc_clients.py", "3", "50", "10", *(node.etcd for node in cluster.nodes))
 
 
 class AddLoad(Load):

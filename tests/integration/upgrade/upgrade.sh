@@ -2,7 +2,7 @@
 # Data directories that version 0.1 has left: of three nodes with lmdb, memory and lmdb, whose logs have been
 # cut. n3 was stopped and lacks three writes, the others were killed. The new version goes on with them.
 #
-# stages: main gcc full:asan tsan
+# stages: gcc full:asan tsan
 # shellcheck disable=SC2317
 set -u
 # shellcheck source=tests/integration/harness/lib.sh

@@ -1,5 +1,4 @@
 /* POST /txn, DELETE /kv/?prefix= and Idempotency-Key. */
-/* stages: main gcc full:asan */
 #include "txn_world.h"
 
 #include <sys/socket.h>

@@ -1,5 +1,4 @@
 /* SHORTEN: its format, the leases that it concerns, and its limits. */
-/* stages: main gcc full:asan */
 #include "txn_rig.h"
 
 enum { TTL_MS = 100 };

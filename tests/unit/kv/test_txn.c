@@ -1,5 +1,4 @@
 /* What tests/unit/kv/test_model.c does not reach: the format, the limits, parts, and upgrades. */
-/* stages: main gcc full:asan */
 #include <stdio.h>
 #include <stdlib.h>
 

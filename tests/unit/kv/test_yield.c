@@ -1,5 +1,4 @@
 /* The machine yields within large entries and loads. */
-/* stages: main gcc full:asan */
 #include "txn_rig.h"
 
 /* Each byte of an old record is copied twice: from the storage, and into the history window. */

@@ -1,6 +1,5 @@
 /* The ordered index against a sorted array: any bytes in keys, keys that begin with each other, long ones
  * that differ at their end. */
-/* stages: main gcc full:asan */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

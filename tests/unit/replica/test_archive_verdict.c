@@ -1,5 +1,4 @@
 /* The verdict, and copies of a cluster that share its archive. */
-/* stages: main gcc full:asan */
 #include <stdlib.h>
 
 #include "archive_copies.h"

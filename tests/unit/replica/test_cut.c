@@ -1,6 +1,5 @@
 /* Damage after which a node does not know what it had: its log ends early, or its vote is lost.  It comes back
  * with the help of a leader, and decides nothing until then. */
-/* stages: main gcc full:asan */
 #include "tests/unit/replica/harm.h"
 
 #include <stdio.h>

@@ -1,5 +1,4 @@
 /* Leases of keys with a TTL count the time in which the cluster was down, and never end early. */
-/* stages: main gcc full:asan */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

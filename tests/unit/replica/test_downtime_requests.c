@@ -1,5 +1,4 @@
 /* Requests wait for the deletion of keys that have expired in a downtime, and for nothing else. */
-/* stages: main gcc full:asan */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

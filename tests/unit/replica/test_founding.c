@@ -1,5 +1,4 @@
 /* A cluster that is founded from a backup, with a power cut at each point on the way. */
-/* stages: main gcc full:asan */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

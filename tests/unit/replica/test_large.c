@@ -1,5 +1,4 @@
 /* Large snapshots and large runs of entries: what goes on meanwhile, and what bounds them. */
-/* stages: main gcc full:asan */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,6 +1,5 @@
 /* Content that is lost while the log and the vote are whole: it comes back from another node, and what
  * the log promises is kept meanwhile. */
-/* stages: main gcc full:asan */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

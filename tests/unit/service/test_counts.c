@@ -1,5 +1,4 @@
 /* Counts of ranges against a model, from the window and from files, and what they cost. */
-/* stages: main gcc full:asan */
 #include "reading.h"
 
 #include "fs_mem.h"

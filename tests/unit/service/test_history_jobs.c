@@ -1,5 +1,4 @@
 /* Resumed watches and pages of changes, whose jobs run only when the test lets them. */
-/* stages: main gcc full:asan */
 #include "fixture.h"
 
 #include "base/mem.h"

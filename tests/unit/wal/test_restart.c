@@ -1,5 +1,4 @@
 /* A start reads what was written and not the whole of its files, and starts do not add files. */
-/* stages: main gcc full:asan */
 #include <stdio.h>
 #include <string.h>
 
