@@ -111,9 +111,12 @@ const struct flag flags[FLAG_COUNT] = {
         .help = "Also delete the other keys below PREFIX, which must end with /. Locks and keys "
                 "with a lease or TTL stay."},
     [FLAG_REPLACE_ALL] = {"replace-all", TYPE_SWITCH,
-        .help = "Let --prune take an input of which no key exists yet."},
+        .help = "Let --prune take inputs of which no key exists yet."},
     [FLAG_EXCLUDE] = {"exclude", TYPE_TEXT, "NAME",
-        .help = "Leave a key below the prefix alone, or a folder if NAME ends with /. Repeatable."},
+        .help = "Leave a key below the prefix alone, or a folder if NAME ends with /. Repeatable. "
+                "If NAME matches no key, nothing is overwritten or deleted."},
+    [FLAG_EXCLUDE_OPTIONAL] = {"exclude-optional", TYPE_TEXT, "NAME",
+        .help = "As --exclude, but NAME may match no key."},
     [FLAG_MAX_DELETES] = {"max-deletes", TYPE_NUMBER, "N",
         .help = "Fail with exit code 9 if --prune would delete more than N keys."},
     [FLAG_SHOW_VALUES] = {"values", TYPE_SWITCH, .help = "Show the old and the new values."},

@@ -227,7 +227,7 @@ static bool refuse_flag(struct args *args, const char *word)
 static bool bind_flags(struct parser *parser)
 {
     struct args *args = parser->args;
-    size_t exclusions = 0;
+    size_t exclusions = 0, optional_exclusions = 0;
 
     for (size_t i = 0; i < parser->given_count; i++) {
         const struct given *given = &parser->given[i];
@@ -246,6 +246,8 @@ static bool bind_flags(struct parser *parser)
         args->is_on_command_line[id] = true;
         if (id == FLAG_EXCLUDE)
             args->exclusions[exclusions++] = given->value;
+        if (id == FLAG_EXCLUDE_OPTIONAL)
+            args->optional_exclusions[optional_exclusions++] = given->value;
     }
     return true;
 }
@@ -453,6 +455,7 @@ bool args_parse(struct args *args, const char *const *words, size_t count)
 
     *args = (struct args){.operands = xcalloc(count + 1, sizeof(*args->operands)),
                           .exclusions = xcalloc(count + 1, sizeof(*args->exclusions)),
+                          .optional_exclusions = xcalloc(count + 1, sizeof(*args->exclusions)),
                           .separator = SIZE_MAX};
     is_good = split(&parser, words, count) && bind_command(&parser) && bind_flags(&parser);
     if (is_good && args->command != NULL && !args->has[FLAG_HELP] && !args->has[FLAG_VERSION])
@@ -466,5 +469,6 @@ void args_fini(struct args *args)
     config_fini(&args->config);
     free(args->operands);
     free(args->exclusions);
-    args->operands = args->exclusions = NULL;
+    free(args->optional_exclusions);
+    args->operands = args->exclusions = args->optional_exclusions = NULL;
 }

@@ -16,9 +16,10 @@ struct args {
     bool has[FLAG_COUNT]; /* set in any of these ways; for a switch, that it is on */
     bool is_on_command_line[FLAG_COUNT];
     const char *text[FLAG_COUNT];
-    uint64_t number[FLAG_COUNT]; /* durations in microseconds; a choice as its index */
-    const char **exclusions;     /* each --exclude; the last is NULL */
-    struct config config;        /* only the settings that are in effect */
+    uint64_t number[FLAG_COUNT];      /* durations in microseconds; a choice as its index */
+    const char **exclusions;          /* each --exclude; the last is NULL */
+    const char **optional_exclusions; /* the same for --exclude-optional */
+    struct config config;             /* only the settings that are in effect */
     char error[512];
 };
 

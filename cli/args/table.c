@@ -66,15 +66,16 @@ const struct command commands[] = {
     {.group = "Settings",
      .name = "diff", .operands = "FILE|DIR...", .run = run_diff,
      .flags = FLAGS(FLAG_FORMAT, FLAG_ENCODING, FLAG_ADD_PREFIX, FLAG_PRUNE, FLAG_EXCLUDE,
-                    FLAG_MAX_DELETES, FLAG_REPLACE_ALL, FLAG_COPY_LEASED, FLAG_SHOW_VALUES),
+                    FLAG_EXCLUDE_OPTIONAL, FLAG_MAX_DELETES, FLAG_REPLACE_ALL, FLAG_COPY_LEASED,
+                    FLAG_SHOW_VALUES),
      .summary = "List the keys that apply would create, change and delete",
      .details = "It writes nothing. The exit code is 4 if something differs. -o json prints one "
                 "object for each key.",
      .example = "dkvctl diff --prefix prod/shop/ shop.env"},
     {.name = "apply", .operands = "FILE|DIR...", .run = run_apply,
      .flags = FLAGS(FLAG_FORMAT, FLAG_ENCODING, FLAG_ADD_PREFIX, FLAG_PRUNE, FLAG_EXCLUDE,
-                    FLAG_MAX_DELETES, FLAG_REPLACE_ALL, FLAG_COPY_LEASED, FLAG_SHOW_VALUES,
-                    FLAG_IGNORE_ROOM),
+                    FLAG_EXCLUDE_OPTIONAL, FLAG_MAX_DELETES, FLAG_REPLACE_ALL, FLAG_COPY_LEASED,
+                    FLAG_SHOW_VALUES, FLAG_IGNORE_ROOM),
      .summary = "Write what differs from files or directories",
      .details = "FILE, or - for standard input, has any format of import. In DIR each file is one "
                 "key with its exact bytes, unless its name begins with a dot. A later input wins. "
@@ -101,8 +102,8 @@ const struct command commands[] = {
                 "change, with the value that it replaced.",
      .example = "dkvctl history --prefix --limit 20 app/"},
     {.name = "revert", .operands = "KEY", .run = run_revert,
-     .flags = FLAGS(FLAG_PREFIX, FLAG_ALL, FLAG_EXCLUDE, FLAG_REVISION, FLAG_TIME, FLAG_BY,
-                    FLAG_ONLY, FLAG_LEASED, FLAG_PLAN_ONLY),
+     .flags = FLAGS(FLAG_PREFIX, FLAG_ALL, FLAG_EXCLUDE, FLAG_EXCLUDE_OPTIONAL, FLAG_REVISION,
+                    FLAG_TIME, FLAG_BY, FLAG_ONLY, FLAG_LEASED, FLAG_PLAN_ONLY),
      .summary = "Take keys back to a revision or a time",
      .details = "It shows what it would create, change and delete, and asks. Then it writes in one "
                 "transaction, or says that it takes several. It skips locks, and leased keys that "

@@ -89,6 +89,14 @@ bool key_set_match(struct key_set *set, struct dkv_slice key)
     return len > 0;
 }
 
+bool key_set_has_matched(const struct key_set *set, struct dkv_slice name)
+{
+    const struct key_name *found = find(set, name, name.len - 1);
+
+    dkv_assert(found != NULL);
+    return found->has_matched;
+}
+
 bool key_set_has_below(const struct key_set *set, struct dkv_slice prefix)
 {
     for (uint32_t i = 0; i < set->names.count; i++) {

@@ -26,6 +26,8 @@ void key_set_sort(struct key_set *set);
 bool key_set_has(const struct key_set *set, struct dkv_slice key);
 /* The same for a key that exists, and so it sets `has_matched` in each name that stands for it. */
 bool key_set_match(struct key_set *set, struct dkv_slice key);
+/* Whether this name of the set has matched a key. */
+bool key_set_has_matched(const struct key_set *set, struct dkv_slice name);
 /* Whether any name begins with the prefix. */
 bool key_set_has_below(const struct key_set *set, struct dkv_slice prefix);
 void key_set_fini(struct key_set *set);

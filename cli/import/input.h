@@ -14,6 +14,7 @@ struct import_input {
     struct records records;    /* of all operands in order; with --dry-run, without a spool */
     ARRAY(uint64_t) ends;      /* for each operand, the number of records up to its end */
     enum import_format format; /* of the last operand */
+    struct dkv_slice prefix;   /* of --prefix, or empty */
     /* Both have whole keys, with the prefix. */
     struct key_set excluded;
     struct key_set mentioned; /* without a value, as a skipped file is */

@@ -161,10 +161,8 @@ int key_cursor_seek(struct key_cursor *cursor, struct dkv_slice key)
     int exit = CTL_OK;
 
     dkv_assert(key.len > 0);
-    /* A page begins after a key, and without its last byte a key sorts before itself.  Skipping
-     * pages would hide which exclusions match a key. */
-    if (cursor->excluded == NULL || cursor->excluded->names.count == 0)
-        cursor->skip_to = (struct dkv_slice){key.data, key.len - 1};
+    /* A page begins after a key, and without its last byte a key sorts before itself. */
+    cursor->skip_to = (struct dkv_slice){key.data, key.len - 1};
     while (exit == CTL_OK && !cursor->is_over &&
            kv_key_compare(slice_of_buf(&cursor->key), key) < 0)
         exit = key_cursor_next(cursor);

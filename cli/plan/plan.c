@@ -2,11 +2,9 @@
 
 #include <errno.h>
 #include <string.h>
-#include <strings.h>
 
 #include "base/assert.h"
 #include "base/text.h"
-#include "cli/term/escape.h"
 
 /* What a condition and the commas take in a body at most, apart from the key. */
 enum { PUNCTUATION_BYTES = 64 };
@@ -114,73 +112,6 @@ void plan_fini(struct plan *plan)
     spool_close(plan->steps);
     spool_close(plan->last_steps);
     buf_fini(&plan->operation);
-}
-
-static bool has_folder(struct dkv_slice prefix, struct dkv_slice name)
-{
-    const char *text = prefix.data;
-
-    for (size_t at = 0; at < prefix.len; at++) {
-        if ((at == 0 || text[at - 1] == '/') &&
-            key_begins_with((struct dkv_slice){text + at, prefix.len - at}, name))
-            return true;
-    }
-    return false;
-}
-
-/* A folder may have no keys yet.  So its name can be a typo only for another folder, for one in the
- * prefix itself, or for a key that begins like it.  Both are relative to the prefix. */
-static bool may_be_typo_for(const struct plan *plan, struct dkv_slice name, struct dkv_slice key)
-{
-    return !key_is_folder(name) || memchr(key.data, '/', key.len) != NULL ||
-           has_folder(plan->prefix, name) ||
-           (key.len >= name.len - 1 && strncasecmp(key.data, name.data, name.len - 1) == 0);
-}
-
-static struct dkv_slice relative(const struct plan *plan, const struct buf *key)
-{
-    dkv_assert(key_begins_with(slice_of_buf(key), plan->prefix));
-    return (struct dkv_slice){key->data + plan->prefix.len, key->len - plan->prefix.len};
-}
-
-static int refuse_exclusion(struct dkv_slice name, struct dkv_slice key)
-{
-    struct buf shown_name = {0}, shown_key = {0};
-
-    escape_shell(&shown_name, name);
-    escape_line(&shown_key, key);
-    say_error(CTL_USAGE,
-              "--exclude %s matches no key, so it may be misspelled, and would not protect \"%s\"; "
-              "correct it, or leave it out\nNothing was written.",
-              buf_to_text(&shown_name), buf_to_text(&shown_key));
-    buf_fini(&shown_name);
-    buf_fini(&shown_key);
-    return CTL_USAGE;
-}
-
-static int check_unmatched(const struct plan *plan, struct dkv_slice name)
-{
-    struct spooled_step step = {0};
-    int exit = plan_rewind(plan);
-
-    for (uint64_t i = 0; i < plan_size(plan) && exit == CTL_OK; i++) {
-        exit = plan_read(plan, i, &step);
-        if (exit == CTL_OK && may_be_typo_for(plan, name, relative(plan, &step.record.key)))
-            exit = refuse_exclusion(name, slice_of_buf(&step.record.key));
-    }
-    spool_record_fini(&step.record);
-    return exit == CTL_OK ? plan_rewind(plan) : exit;
-}
-
-int plan_check_exclusions(const struct plan *plan, const struct key_set *excluded)
-{
-    int exit = CTL_OK;
-
-    for (uint32_t i = 0; i < excluded->names.count && exit == CTL_OK; i++) {
-        if (!excluded->names.at[i].has_matched)
-            exit = check_unmatched(plan, relative(plan, &excluded->names.at[i].text));
-    }
-    return exit;
 }
 
 json_t *plan_json_row(enum plan_action action, struct dkv_slice key, const char *note)

@@ -37,7 +37,8 @@ static char *format_command(const struct ctl *ctl, struct dkv_slice prefix, uint
 
         if (!key_begins_with(key, prefix))
             continue;
-        words[count++] = xstrdup("--exclude");
+        /* A name may have matched only the input, which `revert` does not read. */
+        words[count++] = xstrdup("--exclude-optional");
         words[count++] = copy_text(key, prefix.len);
     }
     if (prefix.len == 0)

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "cli/plan/exclusions.h"
 #include "cli/plan/key_cursor.h"
 #include "cli/plan/revisions.h"
 #include "cli/revert/writer.h"
@@ -110,7 +111,7 @@ static int plan_key(void *context, struct difference *d)
     struct planner *p = context;
     int exit;
 
-    if (kv_digest_equal(d->past.digest, d->present.digest) || key_set_has(&p->excluded, d->key))
+    if (key_set_match(&p->excluded, d->key) || kv_digest_equal(d->past.digest, d->present.digest))
         return CTL_OK;
     exit = difference_find_locks(p->ctl, p->revert->past, p->revert->present, d);
     if (exit != CTL_OK)
@@ -255,9 +256,6 @@ static int compare_states(struct planner *p)
         exit = key_cursor_next(&p->present);
     while (exit == CTL_OK && !(p->past.is_over && p->end.is_over))
         exit = plan_least_key(p);
-    /* With --only, the exclusions are those of an apply, and protect nothing that it left alone. */
-    if (exit == CTL_OK && spans == 0 && plan_size(&p->revert->plan) > 0)
-        exit = plan_check_exclusions(&p->revert->plan, &p->excluded);
     return exit;
 }
 
@@ -288,10 +286,14 @@ int revert_compare(struct ctl *ctl, struct revert *revert_out)
     *revert_out = (struct revert){.plan = {.activity = "Reverting", .prefix = ctl_operand(ctl, 0)},
                                   .past = ctl->args.number[FLAG_REVISION]};
     key_set_add_all(&p.excluded, ctl_operand(ctl, 0), ctl->args.exclusions);
+    key_set_add_all(&p.excluded, ctl_operand(ctl, 0), ctl->args.optional_exclusions);
     grid_init(&p.grid, titles, ctl->output == OUTPUT_RAW);
     exit = plan_open(&revert_out->plan);
     if (exit == CTL_OK)
         exit = plan_keys(&p);
+    if (exit == CTL_OK)
+        exit = exclusions_check(ctl, &revert_out->plan, &p.excluded, ctl_operand(ctl, 0),
+                                revert_out->present);
     if (exit == CTL_OK)
         exit = plan_rewind(&revert_out->plan);
     if (exit == CTL_OK && p.rows > 0)

@@ -4,8 +4,8 @@
 
 #include "base/mem.h"
 #include "cli/files/stream.h"
+#include "cli/plan/exclusions.h"
 #include "cli/plan/key_cursor.h"
-#include "cli/settings/exclusion_check.h"
 #include "cli/term/escape.h"
 #include "kv/txn.h"
 
@@ -13,7 +13,6 @@ struct comparison {
     struct ctl *ctl;
     struct diff *diff;
     struct key_cursor present;
-    struct exclusion_check exclusions;
     struct spool_record record;
     struct grid grid;
     struct progress progress;
@@ -57,7 +56,6 @@ static int add_step(struct comparison *c, struct plan_step step, uint64_t line)
         show_json(c, &step, old);
     else
         show_row(c, &step, old);
-    exclusion_check_note(&c->exclusions, step.key);
     /* A line means nothing without the name of its file. */
     if (!records_add(&c->diff->changed, step.key, step.value, c->ctl->args.count == 1 ? line : 0))
         return spool_report("the changes");
@@ -199,7 +197,6 @@ static int compare(struct ctl *ctl, struct diff *diff)
 
     c.present = key_cursor_of_prefix(ctl, diff->plan.prefix, 0);
     c.present.excluded = &diff->input.excluded;
-    exclusion_check_init(&c.exclusions, &diff->input.excluded, ctl->args.text[FLAG_ADD_PREFIX]);
     grid_init(&c.grid, ctl->args.has[FLAG_SHOW_VALUES] ? with_values : titles,
               ctl->output == OUTPUT_RAW);
     progress_start(&c.progress, "Comparing", "keys", diff->wanted.count);
@@ -209,14 +206,15 @@ static int compare(struct ctl *ctl, struct diff *diff)
     if (exit == CTL_OK && ctl->args.has[FLAG_PRUNE])
         exit = prune_before(&c, NULL);
     progress_finish(&c.progress);
+    /* The table comes after this check, because --values could show a password. */
     if (exit == CTL_OK)
-        exit = exclusion_check_report(&c.exclusions);
+        exit = exclusions_check(ctl, &diff->plan, &diff->input.excluded, diff->input.prefix,
+                                c.present.revision);
     if (exit == CTL_OK && ctl->output != OUTPUT_JSON && plan_size(&diff->plan) > 0)
         grid_flush(&c.grid);
     diff->revision = c.present.revision;
     grid_discard(&c.grid);
     key_cursor_fini(&c.present);
-    exclusion_check_fini(&c.exclusions);
     spool_record_fini(&c.record);
     return exit;
 }
@@ -267,9 +265,7 @@ int diff_check_prune(const struct ctl *ctl, const struct diff *diff)
                 "server's error; if it is right, add --replace-all\nNothing was written.",
                 input_name(ctl->args.operands[i]));
     }
-    if (diff->plan.counts[PLAN_DELETE] == 0)
-        return CTL_OK;
-    return plan_check_exclusions(&diff->plan, &diff->input.excluded);
+    return CTL_OK;
 }
 
 void diff_fini(struct diff *diff)

@@ -23,7 +23,7 @@ struct diff {
 /* Prints what differs.  Returns the exit code, and has said why it failed.  Call diff_fini in any
  * case. */
 int diff_make(struct ctl *ctl, struct diff *diff_out);
-/* Refuses a plan of --prune that probably comes from a wrong file or a misspelled --exclude. */
+/* Refuses a plan of --prune that probably comes from a wrong file. */
 int diff_check_prune(const struct ctl *ctl, const struct diff *diff);
 void diff_fini(struct diff *diff);
 

@@ -388,39 +388,67 @@ def test_too_many_deletes_write_nothing(node):
     apply(node, "max/", "A=2", *flags, "2", says="Applied 3 changes")
 
 
-def test_a_mistyped_exclusion_deletes_nothing(node):
-    node.put("typo/secrets/db", "1")
-    for name in "secrets", "/secrets/", "./secrets/", "secrets/*", "typo/secrets/", "typo/secrets/db":
-        apply(node, "typo/", "A=1", "--prune", "--exclude", name, code=2, says='not protect "typo/secrets/db"')
-    for name in "secret/", "Secrets/", "secrets/bd":
-        apply(node, "typo/", "A=1", "--prune", "--replace-all", "--exclude", name, code=2, says="matches no key")
-        ctl(node, "revert", "--revision", "1", "--prefix", "typo/", "--exclude", name, code=2, says="matches no key")
+WRONG_FORMS = "secrets", "/secrets/", "./secrets/", "secrets/*", "{}secrets/", "{}secrets/db"
+
+
+def test_an_exclusion_that_matches_no_key_allows_no_overwrite_and_no_delete(node):
+    start = apply(node, "typo/", '{"A": "1", "secrets": {"db": "old"}}').stderr.split("--only ")[1].split()[0]
+    last = apply(node, "typo/", '{"secrets": {"db": "new"}}').stderr.split("--only ")[1].split()[0]
+    before, copy = items(node), '{"A": "1", "secrets": {"db": "copied"}}'
+    for name in *(form.format("typo/") for form in WRONG_FORMS), "secret/", "Secrets/", "secrets/bd", "vault/":
+        flags, refusal = ["--prefix", "typo/", "--exclude", name], dict(code=2, says="write --exclude-optional")
+        ctl(node, "apply", *flags, "-", stdin=copy, **refusal)
+        ctl(node, "apply", *flags, "--prune", "--replace-all", "-", stdin="A=1", **refusal)
+        equal(ctl(node, "diff", *flags, "--values", "-", stdin=copy, **refusal).stdout, "")
+        for choice in [], ["--only", last], ["--by", "root"]:
+            ctl(node, "revert", "--revision", start, *choice, *flags, **refusal)
+    for name in "secrets/", "./secrets/", "typo/secrets/", "rets/":
+        apply(node, "typo/secrets/", "A=1", "--prune", "--replace-all", "--exclude", name, code=2, says="no key")
+    apply(node, "typo/", "A=2", "--exclude", "secrets/", "--exclude-optional", "a/", "--exclude", "b/", code=2,
+          says="--exclude b/ matches no key")
     apply(node, "typo/", "A=1", "--prune", "--exclude", "A", code=1, says="no keys but those of --exclude")
-    ctl(node, "revert", "--revision", "1", "--exclude", "a", "typo/", code=2, says="needs --prefix")
-    equal(values(node, "typo/"), {b"typo/secrets/db": b"1"})
+    for flag in "--exclude", "--exclude-optional":
+        ctl(node, "revert", "--revision", "1", flag, "a", "typo/", code=2, says="needs --prefix")
+    equal(items(node), before)
     node.put("typo/secrets", "1")
-    apply(node, "typo/", "A=1", "--exclude", "absent/", says="1 to create")
     apply(node, "typo/", "A=1", "--prune", "--exclude", "secrets", says="1 to delete")
 
 
-def test_an_excluded_folder_may_be_empty(node):
-    first = json.loads(ctl(node, "put", "-o", "json", "early/A", "1").stdout)["revision"]
-    flags = ["--prune", "--exclude", "secrets/"]
-    apply(node, "early/", "A=1\nB=1\nC=1", *flags)
-    apply(node, "early/", "A=2\nC=1", *flags, says="1 to change, 1 to delete")
-    ctl(node, "revert", "--revision", str(first), "--prefix", "early/", "--exclude", "secrets/")
-    equal(values(node, "early/"), {b"early/A": b"1"})
-    for name, key in ("secrets/", "vault/db"), ("secrets/", "SECRETS_DB"), ("PASWORD", "PASSWORD"):
-        node.put("early/" + key, "1")
-        apply(node, "early/", "A=1", "--prune", "--exclude", name, code=2, says=f'not protect "early/{key}"')
-        ctl(node, "del", "early/" + key)
-    node.put("early/db/port", "1")
-    node.put("early/secrets/A", "1")
-    apply(node, "early/", "A=1", *flags, says="1 to delete")
+def test_an_exclusion_in_the_wrong_form_lets_no_password_be_copied(node):
+    for form in WRONG_FORMS:
+        apply(node, "fresh/", '{"A": "1", "secrets": {"db": "1"}}', "--exclude", form.format("fresh/"), code=2,
+              says="matches no key")
+    equal(values(node, "fresh/"), {})
+    apply(node, "fresh/", '{"A": "1", "db": {"port": "1"}}', "--exclude", "secrets/", "--exclude", "d",
+          says="2 to create")
+
+
+def test_an_exclusion_matches_keys_that_the_comparison_does_not_read(node):
+    apply(node, "far/", '{"db": {"host": "1", "port": "1"}, "secrets": {"db": "1"}, "token": "1", "z": "1"}')
+    start = str(node.ask("GET", "/revision").json()["revision"])
+    flags = ["--exclude", "secrets/", "--exclude", "token"]
+    apply(node, "far/", '{"db": {"host": "2"}}', *flags, says="Applied 1")
+    ctl(node, "apply", "--exclude=far/secrets/", "--exclude=far/token", "-", stdin="key,value\nfar/db/port,2")
+    apply(node, "far/", '{"db": {"host": "3"}}', "--exclude", "tok", code=2, says="matches no key")
+    ctl(node, "revert", "--revision", start, "--by", "root", "--prefix", "far/", *flags, says="Reverted 2")
+    token = new_token(node, "far", [f"allow {right} far/" for right in ("read", "list", "write")])
+    ctl(node, "apply", "--exclude=secrets/", "-", stdin="key,value\nfar/secrets/db,2", token=token, code=2,
+        says="matches no key")
+
+
+def test_an_optional_exclusion_may_be_empty_and_protects_later_keys(node):
+    flags = ["--prune", "--exclude-optional", "secrets/"]
+    apply(node, "early/", '{"db": {"host": "1", "port": "1"}}', *flags)
+    before = values(node, "early/")
+    undo(node, apply(node, "early/", '{"db": {"host": "2"}}', *flags, says="1 to change, 1 to delete").stderr)
+    # This name matches only the input.
+    undo(node, apply(node, "early/", '{"db": {"host": "2"}, "local": "1"}', "--exclude", "local").stderr)
+    equal(values(node, "early/"), before)
+    start = str(node.ask("GET", "/revision").json()["revision"])
     node.put("early/secrets/db", "1")
-    for name in "secrets/", "early/secrets/":
-        apply(node, "early/secrets/", "A=1", "--prune", "--exclude", name, code=2, says="not protect")
-    apply(node, "early/secrets/", "A=1", "--prune", "--exclude", "rets/", says="1 to delete")
+    apply(node, "early/", '{"db": {"host": "2"}, "secrets": {"db": "2"}}', *flags, says="1 to change, 1 to delete")
+    ctl(node, "revert", "--revision", start, "--prefix", "early/", *flags[1:])
+    equal(values(node, "early/"), before | {b"early/secrets/db": b"1"})
 
 
 def test_exclusions_are_whole_keys_without_a_prefix(node):
@@ -524,7 +552,7 @@ def check_random_apply(node, rng):
     is_suspect = (deletes or changes) and any(keys and not keys & existing for keys in own_keys)
     if is_suspect:
         ctl(node, "apply", *operands, stdin="last=1", code=1, says="--replace-all")
-    if deletes:
+    if deletes or changes:
         ctl(node, "apply", *operands, "--replace-all", "--exclude=absent", stdin="last=1", code=2, says="no key")
         equal(items(node), before)
     result = ctl(node, "apply", *operands, *["--replace-all"] * is_suspect, "-ojson", stdin="last=1")
