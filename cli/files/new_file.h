@@ -13,6 +13,7 @@ struct new_file {
     int fd;
     int error; /* the errno of the first write that has failed */
     uint64_t size, flushed;
+    bool protects_backup; /* The caller sets it to replace only as os/backup_publish.h allows. */
 };
 
 /* Returns the exit code, and has said what failed.  Only the owner may read the file. */

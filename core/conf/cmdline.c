@@ -80,7 +80,7 @@ static const struct flag FLAGS[] = {
     {"yes", NULL, "let --archive-prune remove them", .field = FIELD(is_confirmed)},
     {"archive-extract", "FILE", "write the newest state in the archive to the backup FILE",
      .action = CMDLINE_ARCHIVE_EXTRACT},
-    {"overwrite", NULL, "replace FILE even if it is no backup of the same cluster",
+    {"overwrite", NULL, "replace FILE whatever it is, and keep no copy of it",
      .field = FIELD(overwrites)},
     {"revision", "N", "extract the state at revision N", .field = FIELD(revision)},
     {"time", "TIME", "extract the state at TIME, such as 2026-12-24T18:00:00Z",

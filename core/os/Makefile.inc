@@ -1,6 +1,8 @@
 libdkvcore_a_SOURCES += \
     core/os/addresses.c \
     core/os/addresses.h \
+    core/os/backup_publish.c \
+    core/os/backup_publish.h \
     core/os/cgroup.c \
     core/os/cgroup.h \
     core/os/core_dumps.c \

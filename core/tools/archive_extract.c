@@ -8,16 +8,16 @@
 #include <unistd.h>
 
 #include "access/timestamp.h"
+#include "base/buf_text.h"
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/exit_codes.h"
-#include "base/file.h"
 #include "base/list.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "archive/store/bucket.h"
-#include "kv/files/backup.h"
 #include "node/storage/archive_scratch.h"
+#include "os/backup_publish.h"
 #include "tools/archive_read.h"
 
 enum { REPORT_US = 2 * 1000 * 1000, TEMPORARY_MAX = 64 };
@@ -157,44 +157,41 @@ int archive_try_extraction(struct conf *conf, const char *url, const struct arch
     return status;
 }
 
-static int check_replaced_file(const struct archive_extraction *x, const char *name,
-                               struct dkv_error *err)
+static int publish_protecting(const struct tool *t, const char *file, const char *name)
 {
-    struct buf own = {0}, old = {0};
-    struct kv_backup_info info;
-    int status = file_read_path(x->fs, x->path, 0, KV_BACKUP_HEAD_BYTES, &own, err);
+    struct buf temporary = {0}, message = {0};
+    int error;
 
+    buf_addf(&temporary, "%.*s%s", (int)(name - file), file, t->x.path);
+    error = backup_publish(buf_to_text(&temporary), file, &message);
+    if (message.len > 0)
+        (void)fprintf(stderr, "dkvd: %s\n", buf_to_text(&message));
+    buf_fini(&temporary);
+    buf_fini(&message);
+    if (error == 0)
+        return EXIT_CODE_OK;
+    return error == EEXIST ? EXIT_CODE_DATA : EXIT_CODE_IO;
+}
+
+static int report_io(const char *file, int status)
+{
     if (status == DKV_OK)
-        status = kv_backup_read_head((struct dkv_slice){own.data, own.len}, &info, err);
-    if (status == DKV_OK)
-        status = file_read_path(x->fs, name, 0, KV_BACKUP_HEAD_BYTES, &old, err);
-    if (status == DKV_OK)
-        status = kv_backup_check_replaces(&info, (struct dkv_slice){old.data, old.len}, err);
-    buf_fini(&own);
-    buf_fini(&old);
-    return status == DKV_ENOENT ? DKV_OK : status;
+        return EXIT_CODE_OK;
+    fprintf(stderr, "dkvd: %s: %s\n", file, status_text(status));
+    return EXIT_CODE_IO;
 }
 
 /* Gives the extracted backup its name, or removes it. */
 static int publish(const struct tool *t, const char *file, const char *name)
 {
     struct fs *fs = t->x.fs;
-    struct dkv_error err = {0};
-    int status = t->overwrites ? DKV_OK : check_replaced_file(&t->x, name, &err);
+    int code = t->overwrites ? report_io(file, fs->ops->rename(fs, t->x.path, name))
+                             : publish_protecting(t, file, name);
 
-    if (status == DKV_OK)
-        status = fs->ops->rename(fs, t->x.path, name);
-    if (status == DKV_OK)
-        status = fs->ops->sync_dir(fs, ".");
-    if (status == DKV_OK)
-        return EXIT_CODE_OK;
+    if (code == EXIT_CODE_OK)
+        return report_io(file, fs->ops->sync_dir(fs, "."));
     (void)fs->ops->remove(fs, t->x.path);
-    if (status == STATUS_EFOREIGN) {
-        fprintf(stderr, "dkvd: %s %s\n", file, err.text);
-        return EXIT_CODE_DATA;
-    }
-    fprintf(stderr, "dkvd: %s: %s\n", file, status_text(status));
-    return EXIT_CODE_IO;
+    return code;
 }
 
 static int extract(struct tool *t, const char *file, const char *name)

@@ -96,9 +96,7 @@ enum { KV_BACKUP_HEAD_BYTES = 4096 };
 
 /* Without two identities, clusters with the same name and first members cannot be told apart. */
 bool kv_backup_same_cluster(const struct kv_backup_info *a, const struct kv_backup_info *b);
-/* Whether this backup may replace the file that begins with these KV_BACKUP_HEAD_BYTES, or fewer.
- * STATUS_EFOREIGN, with a text that follows the file's name and names --overwrite. */
-int kv_backup_check_replaces(const struct kv_backup_info *info, struct dkv_slice file_start,
-                             struct dkv_error *err);
+/* Whether `old` is an earlier backup of the cluster that has made this one. */
+bool kv_backup_supersedes(const struct kv_backup_info *info, const struct kv_backup_info *old);
 
 #endif

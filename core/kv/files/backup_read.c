@@ -430,23 +430,8 @@ static bool may_precede(const struct kv_backup_info *old, const struct kv_backup
     return old->revision <= info->revision && old->time_s >= began_us / 1000000;
 }
 
-int kv_backup_check_replaces(const struct kv_backup_info *info, struct dkv_slice file_start,
-                             struct dkv_error *err)
+bool kv_backup_supersedes(const struct kv_backup_info *info, const struct kv_backup_info *old)
 {
-    static const char remedy[] = "move it elsewhere, choose another name, or add --overwrite";
-    struct kv_backup_info old;
-
-    if (file_start.len == 0)
-        return DKV_OK;
-    if (kv_backup_read_head(file_start, &old, &(struct dkv_error){0}) != DKV_OK)
-        return dkv_error_set(err, STATUS_EFOREIGN, "exists, and is no intact backup of dkv; %s",
-                             remedy);
-    if (kv_backup_same_cluster(&old, info) &&
-        (have_identities(&old, info) || may_precede(&old, info)))
-        return DKV_OK;
-    return dkv_error_set(
-        err, STATUS_EFOREIGN,
-        "is a backup of another cluster, or of this one before it was set up again "
-        "(%.64s at revision %llu), and may be the only one; %s",
-        old.cluster, (unsigned long long)old.revision, remedy);
+    return kv_backup_same_cluster(old, info) &&
+           (have_identities(old, info) || may_precede(old, info));
 }

@@ -128,7 +128,7 @@ real_etcd_start --listen-client-urls "https://$secure" --advertise-client-urls "
 tls=(--cacert certs/ca.pem --cert certs/app.pem --key certs/app.key)
 ETCDCTL_ENDPOINTS=https://$secure ctl "${tls[@]}" put a b
 expect 6 'client certificate' snapshot from-etcd "$secure" b --cacert certs/ca.pem
-expect 1 "another cluster" snapshot from-etcd "$secure" b "${tls[@]}"
-expect 0 '"keys":1' snapshot from-etcd "$secure" b --overwrite "${tls[@]}" -o json
+expect 0 "b.kept-" snapshot from-etcd "$secure" b "${tls[@]}"
+expect 0 '"keys":1' snapshot from-etcd "$secure" b "${tls[@]}" -o json
 
 finish

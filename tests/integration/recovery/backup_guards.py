@@ -100,7 +100,23 @@ def test_a_restore_opens_no_closed_keys_unasked():
         expect(dkvctl(guarded.nodes[0], "snapshot", "restore", "--yes", closed), 0, "were kept")
 
 
-def test_only_the_same_cluster_replaces_a_backup():
+def files_beside(path):
+    return {each.name: each.read_bytes() for each in path.parent.iterdir()}
+
+
+def save_traced(node, path, injection):
+    return subprocess.Popen(["strace", "-o", os.devnull, "-e", f"inject={injection}", BUILDDIR + "/dkvctl",
+                             "--endpoints", node.url, "--timeout", "2m", "snapshot", "save", path],
+                            env={**os.environ, "LSAN_OPTIONS": "detect_leaks=0"}, text=True,
+                            stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
+
+
+def outcome(process):
+    printed = process.communicate()[1]
+    return process.returncode, printed
+
+
+def test_the_backup_of_another_cluster_is_kept():
     archive = Archive()
     with Cluster(1, conf=archive.conf(restore="if-present")) as cluster:
         node = cluster.nodes[0]
@@ -108,17 +124,54 @@ def test_only_the_same_cluster_replaces_a_backup():
         backup = save(node, save(node, new_file("")))
         flush(node)
         expect(archive.dkvd("--archive-extract", backup), 0)
+        lost = backup.read_bytes()
+        equal(files_beside(backup), {backup.name: lost})
         lose(node)
         cluster.start()
         flush(node)
-        for path, why in (backup, "another cluster"), (new_file("notes"), "no intact backup"):
-            before = path.read_bytes()
-            expect(dkvctl(node, "snapshot", "save", path), FAILED, why, "--overwrite")
-            expect(archive.dkvd("--archive-extract", path), DATA, why, "--overwrite")
-            equal((path.read_bytes(), list(path.parent.iterdir())), (before, [path]))
-        expect(dkvctl(node, "snapshot", "save", "--overwrite", backup), 0)
-        expect(archive.dkvd("--archive-extract", path, "--overwrite"), 0)
-        save(node, path)
+        for write, refusal in ((lambda *words: dkvctl(node, "snapshot", "save", *words), FAILED),
+                               (lambda *words: archive.dkvd("--archive-extract", *words), DATA)):
+            path = new_directory() / "b"
+            path.write_bytes(lost)
+            expect(write(path), 0, "another cluster", f"{path}.kept-1")
+            assert "kept" not in expect(write(path), 0)
+            files = files_beside(path)
+            assert files.pop("b") != lost
+            equal(files, {"b.kept-1": lost})
+
+            for number in range(2, 7):
+                path.with_name(f"b.kept-{number}").write_text("older")
+            path.write_bytes(lost)
+            expect(write(path), 0, "b.kept-7")
+            for content, why in (lost, "7 such files are kept"), (b"notes", "no intact backup"):
+                path.write_bytes(content)
+                files = files_beside(path)
+                expect(write(path), refusal, why, "--overwrite")
+                equal(files_beside(path), files)
+                expect(write(path, "--overwrite"), 0)
+                equal(files_beside(path).keys(), files.keys())
+            path.write_bytes(lost)
+            path.with_name("b.kept-3").unlink()
+            expect(write(path), 0, "b.kept-3")
+
+
+def test_no_failure_and_no_second_job_loses_the_backup_of_another_cluster():
+    with Cluster(1) as first, Cluster(1) as second:
+        path = save(first.nodes[0])
+        old = files_beside(path)
+        for injection in "syncfs:error=EIO", "/^rename:error=EIO:when=1":
+            expect(outcome(save_traced(second.nodes[0], path, injection)), FAILED, "cannot write")
+            equal(files_beside(path), old)
+        expect(outcome(save_traced(second.nodes[0], path, "/^link:error=EPERM")), 0, "kept-1")
+        equal(files_beside(path)["backup.kept-1"], old["backup"])
+
+        # The slow job has judged the file, but has not replaced it yet, when the other one comes.
+        slow = save_traced(second.nodes[0], path, "/^rename:delay_enter=1s")
+        wait_for(lambda: path.with_name("backup.part-lock").exists() or slow.poll() is not None)
+        first.nodes[0].put("only-in-the-first", "value")
+        save(first.nodes[0], path)
+        expect(outcome(slow), 0)
+        assert any(b"only-in-the-first" in content for content in files_beside(path).values())
 
 
 def test_a_forgotten_source_does_not_beat_the_archive():
@@ -288,10 +341,8 @@ def test_the_first_backup_makes_its_directory_known():
 
 def test_a_save_fails_if_its_directory_cannot_be_synced():
     with Cluster(1) as cluster:
-        done = subprocess.run(["strace", "-o", os.devnull, "-e", "inject=fsync:error=EIO:when=2", BUILDDIR + "/dkvctl",
-                               "--endpoints", cluster.nodes[0].url, "snapshot", "save", new_directory() / "backup"],
-                              env={**os.environ, "LSAN_OPTIONS": "detect_leaks=0"}, capture_output=True, text=True)
-        assert done.returncode == FAILED and "cannot sync its directory" in done.stderr, done
+        process = save_traced(cluster.nodes[0], new_directory() / "backup", "fsync:error=EIO:when=2")
+        expect(outcome(process), FAILED, "cannot sync its directory")
 
 
 def test_a_purge_fails_while_the_archive_is_away():
