@@ -201,7 +201,7 @@ static int run(struct cmdline *cmdline)
         }
         code = load_whole(cmdline, &conf);
     }
-    start_wait_end();
+    start_wait_end(conf);
     conf_report(conf, stderr);
     if (code == EXIT_CODE_OK)
         code = node_run(conf, &source);

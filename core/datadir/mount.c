@@ -95,15 +95,16 @@ bool mount_is_at(const char *path)
 bool mount_has_files(const char *path)
 {
     DIR *dir = opendir(path);
-    unsigned count = 0;
+    const struct dirent *entry;
+    bool has_files = false;
 
     if (dir == NULL)
         return false;
-    /* Two entries are the directory itself and its parent. */
-    while (count < 3 && readdir(dir) != NULL)
-        count++;
+    while (!has_files && (entry = readdir(dir)) != NULL)
+        has_files = strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
+                    strcmp(entry->d_name, "lost+found") != 0;
     (void)closedir(dir);
-    return count == 3;
+    return has_files;
 }
 
 bool mount_contains(const char *dir, const char *path)
@@ -196,75 +197,141 @@ static struct place_name name_of(const char *path)
     return name;
 }
 
-/* The inode tells a directory whose files were moved away from the mount point below it.  The number
- * of the device is left out, because it can change in a reboot. */
-static void describe(const char *path, char text_out[PLACE_TEXT_SIZE])
+struct mount_path mount_parent_of(const char *path)
+{
+    struct mount_path copy, parent;
+
+    (void)snprintf(copy.text, sizeof(copy.text), "%s", path);
+    (void)snprintf(parent.text, sizeof(parent.text), "%s", dirname(copy.text));
+    return parent;
+}
+
+/* Returns the mount point of the volume that holds the path, or would hold it once it is created. */
+static struct mount_path find_point(const char *path)
+{
+    struct mount_path existing, point;
+
+    (void)snprintf(existing.text, sizeof(existing.text), "%s", path);
+    while (realpath(existing.text, point.text) == NULL) {
+        if (strlen(existing.text) <= 1)
+            return (struct mount_path){"/"};
+        existing = mount_parent_of(existing.text);
+    }
+    while (strcmp(point.text, "/") != 0 && !mount_is_at(point.text))
+        point = mount_parent_of(point.text);
+    return point;
+}
+
+/* A directory of a plain disk, or one that is not remembered, has VOLUME_NONE. */
+enum volume_state { VOLUME_NONE, VOLUME_MOUNTED, VOLUME_ABSENT };
+
+struct volume {
+    enum volume_state state;
+    struct mount_path point;
+};
+
+/* Version 1 has the directory's inode and no mount point, so any other directory may lack its volume. */
+static enum volume_state judge_by_inode(const char *path, const char *noted)
 {
     struct stat facts;
+    bool is_there = stat(path, &facts) == 0;
 
-    (void)snprintf(text_out, PLACE_TEXT_SIZE, "1 %llu %s\n",
-                   stat(path, &facts) == 0 ? (unsigned long long)facts.st_ino : 0, path);
+    if (mount_is_at(is_there ? path : mount_parent_of(path).text))
+        return VOLUME_MOUNTED;
+    return is_there && facts.st_ino == strtoull(noted, NULL, 10) ? VOLUME_NONE : VOLUME_ABSENT;
 }
 
-/* DKV_ENOENT: the place is not remembered.  DKV_ECORRUPT: it was another directory. */
-static int compare_place(struct fs *fs, const char *path, const char *present)
+/* Without its volume, a path leads to the file system that has the noted mount point. */
+static enum volume_state judge_by_point(const char *present, const char *noted)
 {
+    if (noted[0] != '/' || noted[1] == '\0')
+        return VOLUME_NONE;
+    if (mount_contains(noted, present))
+        return VOLUME_MOUNTED;
+    return present[1] == '\0' || mount_contains(present, noted) ? VOLUME_ABSENT : VOLUME_NONE;
+}
+
+static struct volume read_volume(const char *data_dir, const char *path)
+{
+    struct volume volume = {VOLUME_NONE};
     char noted[PLACE_TEXT_SIZE];
-    int status = datadir__read_text(fs, name_of(path).text, noted, sizeof(noted));
+    struct fs *fs;
+    int status = fs_posix_open(data_dir, &fs, &(struct dkv_error){0});
 
-    return status == DKV_OK && strcmp(noted, present) != 0 ? DKV_ECORRUPT : status;
+    if (status != DKV_OK)
+        return volume;
+    status = datadir__read_text(fs, name_of(path).text, noted, sizeof(noted));
+    fs->ops->free(fs);
+    if (status == DKV_OK && strncmp(noted, "1 ", 2) == 0) {
+        (void)snprintf(volume.point.text, sizeof(volume.point.text), "%s", path);
+        volume.state = judge_by_inode(path, noted + 2);
+    } else if (status == DKV_OK && strncmp(noted, "2 ", 2) == 0) {
+        (void)snprintf(volume.point.text, sizeof(volume.point.text), "%.*s",
+                       (int)strcspn(noted + 2, "\n"), noted + 2);
+        volume.state = judge_by_point(find_point(path).text, volume.point.text);
+    }
+    return volume;
 }
 
-int mount_note_place(const char *data_dir, const char *path, struct dkv_error *err)
+void mount_note_place(struct fs *fs, const char *data_dir, const char *path)
 {
-    char present[PLACE_TEXT_SIZE];
-    struct fs *fs;
-    int status;
+    char present[PLACE_TEXT_SIZE], noted[PLACE_TEXT_SIZE];
 
     if (mount_contains(data_dir, path))
-        return DKV_OK;
-    status = fs_posix_open(data_dir, &fs, err);
-    if (status != DKV_OK)
-        return status;
-    describe(path, present);
-    if (compare_place(fs, path, present) != DKV_OK)
-        status = datadir__write_text(fs, name_of(path).text, present);
-    fs->ops->free(fs);
-    return status == DKV_OK ? DKV_OK
-                            : dkv_error_set(err, status, "write %s/%s: %s", data_dir,
-                                            name_of(path).text, status_text(status));
+        return;
+    (void)snprintf(present, sizeof(present), "2 %s\n", find_point(path).text);
+    if (datadir__read_text(fs, name_of(path).text, noted, sizeof(noted)) == DKV_OK &&
+        strcmp(noted, present) == 0)
+        return;
+    /* The volume may have gone since the caller used it. */
+    if (!mount_place_is_lost(data_dir, path, &(struct dkv_error){0}))
+        (void)datadir__write_text(fs, name_of(path).text, present);
 }
 
 bool mount_place_is_lost(const char *data_dir, const char *path, struct dkv_error *why)
 {
-    char present[PLACE_TEXT_SIZE];
-    struct fs *fs;
-    int status;
-
     /* The caller explains a directory that it may not read. */
     if (mount_has_files(path) || (access(path, R_OK) != 0 && errno != ENOENT) ||
-        fs_posix_open(data_dir, &fs, &(struct dkv_error){0}) != DKV_OK)
-        return false;
-    describe(path, present);
-    status = compare_place(fs, path, present);
-    fs->ops->free(fs);
-    if (status != DKV_ECORRUPT)
+        read_volume(data_dir, path).state != VOLUME_ABSENT)
         return false;
     (void)dkv_error_set(why, DKV_EUNAVAIL,
-                        "%s had files of this node, and is empty or absent now; mount its volume, "
-                        "or to start over there, remove %s/%s",
+                        "%s was on a volume that is not mounted now; mount it or a new one, or to "
+                        "go on without a volume, remove %s/%s",
                         path, data_dir, name_of(path).text);
     return true;
 }
 
 bool mount_file_is_lost(const char *data_dir, const char *file, struct dkv_error *why)
 {
-    char copy[PATH_MAX];
-    const char *dir;
+    struct mount_path dir = mount_parent_of(file), real, point;
 
-    (void)snprintf(copy, sizeof(copy), "%s", file);
-    dir = dirname(copy);
-    return file[0] != '\0' && !mount_is_at(dir) && mount_place_is_lost(data_dir, dir, why);
+    if (file[0] != '/')
+        return false;
+    /* systemd creates the log's directory if /var/log has failed to mount, and the node may run. */
+    if (realpath(dir.text, real.text) != NULL &&
+        (realpath(read_volume(data_dir, dir.text).point.text, point.text) == NULL ||
+         strcmp(real.text, point.text) != 0))
+        return false;
+    return mount_place_is_lost(data_dir, dir.text, why);
+}
+
+bool mount_place_has_volume(const char *data_dir, const char *path)
+{
+    return read_volume(data_dir, path).state == VOLUME_MOUNTED;
+}
+
+static void make_directories(const char *path)
+{
+    if (mkdir(path, 0700) == 0 || errno != ENOENT || strlen(path) <= 1)
+        return;
+    make_directories(mount_parent_of(path).text);
+    (void)mkdir(path, 0700);
+}
+
+void mount_make_place(const char *data_dir, const char *path)
+{
+    if (is_missing(path) && mount_place_has_volume(data_dir, path))
+        make_directories(path);
 }
 
 static enum file_fate fate_of_place(const void *ctx, const char *name)
@@ -276,14 +343,7 @@ static enum file_fate fate_of_place(const void *ctx, const char *name)
     return strncmp(name, PLACE_PREFIX, strlen(PLACE_PREFIX)) == 0 ? FILE_REMOVE : FILE_KEEP;
 }
 
-int mount_keep_places(const char *data_dir, const char *const *paths, struct dkv_error *err)
+void mount_keep_places(struct fs *fs, const char *const *paths)
 {
-    struct fs *fs;
-    int status = fs_posix_open(data_dir, &fs, err);
-
-    if (status != DKV_OK)
-        return status;
-    status = file_sweep(fs, ".", fate_of_place, paths, err);
-    fs->ops->free(fs);
-    return status;
+    (void)file_sweep(fs, ".", fate_of_place, paths, &(struct dkv_error){0});
 }

@@ -35,8 +35,11 @@ static bool awaits_mount(struct start_wait *wait, const struct conf *conf, bool 
         if (has_data && mount_place_is_lost(data_dir, path, &wait->cause))
             return true;
         /* The start creates the data directory, which may be the parent. */
-        if (!mount_contains(data_dir, path) && !mount_has_files(path) &&
-            mount_is_awaited(path, &wait->was_missing[1 + i], &wait->cause))
+        if (mount_contains(data_dir, path) || mount_has_files(path))
+            continue;
+        if (mount_place_has_volume(data_dir, path)
+                ? mount_is_in_fstab_only(path, &wait->cause)
+                : mount_is_awaited(path, &wait->was_missing[1 + i], &wait->cause))
             return true;
     }
     return false;
@@ -118,9 +121,22 @@ bool start_wait_pause(struct start_wait *wait, struct conf *conf)
     return sigtimedwait(&signals, NULL, &(struct timespec){.tv_sec = 1}) < 0;
 }
 
-void start_wait_end(void)
+static void make_places(const struct conf *conf)
+{
+    const struct settings *s = conf_settings(conf);
+    const struct conf_folder *folder;
+
+    if (conf_failed(conf) || s->dev)
+        return;
+    mount_make_place(s->node.data_dir, mount_parent_of(s->log.file).text);
+    for (size_t i = 0; (folder = conf_folder_at(conf, i)) != NULL; i++)
+        mount_make_place(s->node.data_dir, folder->entry->items[0].text);
+}
+
+void start_wait_end(const struct conf *conf)
 {
     const sigset_t signals = stop_signals();
 
+    make_places(conf);
     (void)pthread_sigmask(SIG_UNBLOCK, &signals, NULL);
 }

@@ -16,7 +16,7 @@ struct start_wait {
 bool start_must_wait(struct start_wait *wait, const struct conf *conf);
 /* Reports the cause, and sleeps until the next attempt.  False: SIGTERM or SIGINT has come. */
 bool start_wait_pause(struct start_wait *wait, struct conf *conf);
-/* Lets in the signals that the pauses have blocked. */
-void start_wait_end(void);
+/* Creates the directories that new volumes lack, and lets in the signals that the pauses have blocked. */
+void start_wait_end(const struct conf *conf);
 
 #endif

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "common/denied.h"
 #include "datadir/fs_kind.h"
+#include "datadir/mount.h"
 #include "datadir/ownership.h"
 #include "os/addresses.h"
 #include "node/migration/backend.h"
@@ -98,15 +99,18 @@ static void check_wait(struct conf *conf)
 
 static void check_log_file(struct conf *conf)
 {
-    const char *path = conf_settings(conf)->log.file;
+    const struct settings *s = conf_settings(conf);
+    const char *path = s->log.file;
     int error = path == NULL || path[0] == '\0' ? 0 : ownership_probe(path, W_OK);
 
+    if (error == ENOENT && mount_place_has_volume(s->node.data_dir, mount_parent_of(path).text))
+        return;
     if (error != 0)
         conf_error(conf, conf_origin(conf, "log.file"), "log.file: open %s: %s", path,
                    denied_explain(path, W_OK, error).text);
 }
 
-/* The start creates node.data_dir and its directory store before it opens the storage. */
+/* The start creates node.data_dir, its directory store, and the directories that a new volume lacks. */
 static bool has_parent_at_start(const struct settings *s, const char *path)
 {
     size_t len = strlen(s->node.data_dir);
@@ -119,7 +123,7 @@ static bool has_parent_at_start(const struct settings *s, const char *path)
     has_parent = !s->dev && strncmp(parent, s->node.data_dir, len) == 0 &&
                  (parent[len] == '\0' || strcmp(parent + len, "/store") == 0);
     free(copy);
-    return has_parent;
+    return has_parent || mount_place_has_volume(s->node.data_dir, path);
 }
 
 static void check_folders(struct conf *conf)

@@ -50,14 +50,11 @@ def test_the_lag_and_the_error_of_an_archive(browser, without_archive):
 def test_a_backup_that_fails_on_n3_shows_on_n1(browser, cluster):
     n1, _, n3 = cluster.nodes
     directory, conf = cluster.directory + "/<b>backups", cluster.conf
-    os.mkdir(directory, 0o700)
+    os.symlink(directory + ".away", directory)
     n3.stop()
     try:
         cluster.conf += f"[backup]\ninterval = 1h\ndir = {directory}\n"
         cluster.start()
-        # The node creates a directory that it has not seen yet.
-        wait_for(lambda: os.listdir(directory), "the first backup")
-        os.rename(directory, directory + ".away")
         browser.open(n1)
         assert "<b>backups" in browser.expect("#advice .warning", "n3 cannot save backups")
         check_layout(browser, "warning")

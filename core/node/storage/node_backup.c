@@ -1,8 +1,6 @@
-/* The daemon's side of replica/backup/host.h. It uses only what stays fixed while the node runs, and
- * had_backup_dir. */
+/* The daemon's side of replica/backup/host.h. It uses only what stays fixed while the node runs. */
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
@@ -40,41 +38,27 @@ char *node__backup_dir(const struct settings *settings)
     return (char *)path.data;
 }
 
-static bool is_below_mount(const char *path)
-{
-    char copy[PATH_MAX];
-
-    (void)snprintf(copy, sizeof(copy), "%s", path);
-    return mount_is_at(dirname(copy));
-}
-
 /* It is opened by its path for each use, because a volume may be mounted there, or unmounted, at any
- * time.  One thread at a time calls this, and it never creates a parent. */
+ * time.  One thread at a time calls this. */
 static int open_dir(void *ctx, struct fs **fs_out, uint64_t *id_out, struct dkv_error *err)
 {
-    struct node *n = ctx;
+    const struct node *n = ctx;
     const char *path = n->backup_dir, *data_dir = n->settings->node.data_dir;
-    /* A new volume at the parent is no absent one. */
-    bool is_new_volume = access(path, F_OK) != 0 && is_below_mount(path);
-    /* If it has vanished with its volume, a new one would hide that and fill the disk below. */
-    bool may_create = !n->had_backup_dir || is_new_volume;
     struct stat facts;
 
-    if (!is_new_volume && !mount_has_files(path) &&
+    if (!mount_has_files(path) &&
         (mount_place_is_lost(data_dir, path, err) || mount_is_in_fstab_only(path, err))) {
-        n->had_backup_dir = false;
         err->status = DKV_EIO;
         return dkv_error_wrap(err, "backup.dir");
     }
-    if ((may_create && mkdir(path, 0700) != 0 && errno != EEXIST) ||
-        access(path, W_OK | X_OK) != 0 || stat(path, &facts) != 0)
+    mount_make_place(data_dir, path);
+    if ((mkdir(path, 0700) != 0 && errno != EEXIST) || access(path, W_OK | X_OK) != 0 ||
+        stat(path, &facts) != 0)
         return dkv_error_set(err, DKV_EIO, "backup.dir %s: %s", path,
                              errno == ENOENT ? "No such file or directory; mount or create it"
                                              : denied_explain(path, W_OK | X_OK, errno).text);
-    n->had_backup_dir = true;
-    /* A full data disk must not stop backups, and the next use tries again. */
-    if (is_new_volume || mount_has_files(path))
-        (void)mount_note_place(data_dir, path, &(struct dkv_error){0});
+    if (n->datadir != NULL)
+        mount_note_place(datadir_fs(n->datadir), data_dir, path);
     *id_out = (uint64_t)facts.st_dev << 32 ^ (uint64_t)facts.st_ino;
     return fs_posix_open(path, fs_out, err);
 }

@@ -41,11 +41,13 @@ def status(node, *words):
 def test_a_warning_spreads_turns_stale_and_ends():
     fresh, stale = [("n3", "backup_dir_missing", False)], [("n3", "backup_dir_missing", True)]
     cluster = BackupCluster(3)
-    cluster.backups().mkdir(0o700)
+    disk, away = pathlib.Path(cluster.directory, "disk"), pathlib.Path(cluster.directory, "away")
+    disk.mkdir(0o700)
+    cluster.backups().symlink_to(disk)
     with cluster:
         n1, n2, n3 = cluster.nodes
         check_metric(n3, "self", 0)
-        away = cluster.backups().rename(cluster.directory + "/away")
+        disk.rename(away)
         for node in cluster.nodes:
             wait_for_warnings(node, "/node", fresh)
             wait_for_warnings(node, "/cluster", fresh)
@@ -62,7 +64,7 @@ def test_a_warning_spreads_turns_stale_and_ends():
         check_metric(n1, "stale", 1)
         assert "Warning: Last heard from n3 " in status(n1)
 
-        away.rename(cluster.backups())
+        away.rename(disk)
         n3.start()
         wait_for_warnings(n1, "/node", [])
 

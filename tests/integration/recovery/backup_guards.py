@@ -1,17 +1,18 @@
 """With the defaults, no restore, save, purge or missing volume loses data or a backup unasked."""
-# needs: plugin:lmdb strace namespace:mount
+# needs: plugin:lmdb plugin:rocksdb strace namespace:mount
 import contextlib
 import json
 import os
 import re
 import shutil
 import subprocess
+from pathlib import Path
 
 from buckets import Archive, dkvctl, expect, flush, new_directory, new_file
 from mixed_cluster import log_of
-from nodes import BUILDDIR, SRCDIR, Cluster, Tap, equal, tests_of, wait_for
+from nodes import BUILDDIR, PATIENCE_S, SRCDIR, Cluster, Tap, equal, tests_of, wait_for
 
-FAILED, DATA, CONFIG = 1, 65, 78
+FAILED, DATA, DAMAGE, CONFIG = 1, 65, 70, 78
 
 
 def save(node, path=None):
@@ -308,35 +309,154 @@ def test_a_bind_mount_is_a_mount_point_unless_it_hides_nothing():
         expect(archive.dkvd("--archive-check"), 0)
 
 
-def test_the_log_does_not_move_to_the_root_disk():
-    logs, volume = new_directory(), new_directory()
-    with Cluster(1, conf=f"[log]\nfile = {logs}/dkv.log\n") as cluster:
+def new_volume(point):
+    volume = new_directory()
+    (volume / "lost+found").mkdir()
+    return bound(volume, point)
+
+
+def backup_of(node):
+    return node.ask("GET", "/node").json()["backup"]
+
+
+def assert_awaits_volume(node, path):
+    """Returns the file whose removal lets the node go on without the volume."""
+    known = len(log_of(node))
+    node.start()
+    advice = rf"{path} was on a volume that is not mounted now.* remove (\S+PLACE-\w+)"
+    return wait_for(lambda: re.search(advice, log_of(node)[known:]), "the wait for the volume")[1]
+
+
+class StorageOnVolume(Cluster):
+    """The last node keeps its storage in `path`."""
+
+    def __init__(self, count, storage, path):
+        super().__init__(count, storage, "[snapshot]\nlog_size = 64KiB\nkeep_size = 0\n")
+        self.own = f'[storage "{storage}"]\npath = {path}\n'
+
+    def configuration(self, node):
+        text = super().configuration(node).replace("segment_size = 8MiB", "segment_size = 4MiB")
+        return text + (self.own if node is self.nodes[-1] else "")
+
+    def put_only_in_storage(self, key, value):
+        node = self.nodes[-1]
+        node.put(key, value)
+        first = min(Path(node.path).glob("wal/*.seg"))
+        wait_for(lambda: node.put("filler", os.urandom(500_000)) or not first.exists(), "the compaction of the log")
+
+
+def test_the_log_follows_its_volume():
+    for below in "", "/var/dkv":
+        point = new_directory()
+        cluster = Cluster(1, conf=f"[log]\nfile = {point}{below}/dkv.log\n")
         node = cluster.nodes[0]
+        with contextlib.ExitStack() as stack:
+            with new_volume(point):
+                os.makedirs(f"{point}{below}", exist_ok=True)
+                stack.enter_context(cluster)
+                node.stop()
+            assert_awaits_volume(node, f"{point}{below}")
+            equal(os.listdir(point), [])
+            with new_volume(point):
+                cluster.start()
+                wait_for(lambda: os.path.getsize(f"{point}{below}/dkv.log"), "the log")
+                node.stop()
+            if below:
+                # LogsDirectory= of systemd does this.
+                os.makedirs(f"{point}{below}")
+                cluster.start()
+
+
+def test_backups_follow_their_volume():
+    for below in "", "/nightly/dkv":
+        point = new_directory()
+        cluster = Cluster(1, conf=f"[backup]\ndir = {point}{below}\ninterval = 1h\n")
+        node = cluster.nodes[0]
+        with contextlib.ExitStack() as stack:
+            with new_volume(point):
+                os.makedirs(f"{point}{below}", exist_ok=True)
+                stack.enter_context(cluster)
+                wait_for(lambda: backup_of(node)["file"], "the first backup")
+            wait_for(lambda: "not mounted now" in (backup_of(node)["error"] or ""), "the refusal")
+            with new_volume(point):
+                wait_for(lambda: list(point.glob("**/*.backup")), "a backup on the new volume")
+                node.stop()
+            cluster.start()
+            error = wait_for(lambda: backup_of(node)["error"], "the refusal after a restart")
+            assert b"not mounted now" in node.ask("PUT", "/snapshot", save(node).read_bytes()).body
+            equal(os.listdir(point), [])
+            os.remove(re.search(r"remove (\S+)", error)[1])
+            os.makedirs(f"{point}{below}", exist_ok=True)
+            wait_for(lambda: list(point.glob("**/*.backup")), "a backup without a volume")
+
+
+def test_plain_directories_may_be_replaced_or_become_volumes():
+    backups, storage, logs = new_directory(), new_directory(), new_directory()
+    with Cluster(1, "lmdb", f'[backup]\ndir = {backups}\ninterval = 1h\n[storage "lmdb"]\npath = {storage}\n'
+                 f"[log]\nfile = {logs}/dkv.log\n") as cluster:
+        node = cluster.nodes[0]
+        node.put("key", "value")
+        wait_for(lambda: backup_of(node)["file"], "the first backup")
         node.stop()
-        # A directory that was no mount point may be made again.
-        unmount(logs)
+        for directory in backups, storage, logs:
+            unmount(directory)
         cluster.start()
-        node.stop()
-        os.remove(logs / "dkv.log")
-        with bound(volume, logs):
-            cluster.start()
-            node.stop()
-        node.start()
-        wait_for(lambda: f"{logs} had files of this node" in log_of(node), "the wait for the volume")
-        equal(os.listdir(logs), [])
-        with bound(new_directory(), logs):
-            cluster.start()
+        equal(node.get("key"), b"value")
+        wait_for(lambda: list(backups.glob("*.backup")), "a backup in the new directory")
+        with new_volume(backups):
+            wait_for(lambda: list(backups.glob("*.backup")), "a backup on the late volume")
 
 
-def test_the_first_backup_makes_its_directory_known():
-    backups = new_directory()
-    with Cluster(1, conf=f"[backup]\ndir = {backups}\n") as cluster:
+def test_the_storage_is_rebuilt_on_a_new_volume():
+    for plugin, below in ("lmdb", ""), ("rocksdb", "/dkv/store"):
+        point = new_directory()
+        cluster = StorageOnVolume(3, plugin, f"{point}{below}")
+        node = cluster.nodes[2]
+        with contextlib.ExitStack() as stack:
+            with new_volume(point):
+                os.makedirs(f"{point}{below}", exist_ok=True)
+                stack.enter_context(cluster)
+                cluster.put_only_in_storage("key", "value")
+                node.stop()
+            assert_awaits_volume(node, f"{point}{below}")
+            equal(os.listdir(point), [])
+            with new_volume(point):
+                cluster.start()
+                equal(node.ask("GET", "/kv/key?consistency=stale").body, b"value")
+
+
+def test_a_single_node_serves_no_empty_store_from_a_new_volume():
+    for plugin in "lmdb", "rocksdb":
+        point, first = new_directory(), new_directory()
+        cluster = StorageOnVolume(1, plugin, point)
         node = cluster.nodes[0]
-        backup = save(node)
-        expect(dkvctl(node, "snapshot", "restore", "--yes", backup), 0)
-        unmount(backups)
-        assert b"had files of this node" in node.ask("PUT", "/snapshot", backup.read_bytes()).body
-        equal(os.listdir(backups), [])
+        with bound(first, point), cluster:
+            cluster.put_only_in_storage("key", "value")
+            node.stop()
+            with new_volume(point):
+                node.start()
+                equal(node.process.wait(PATIENCE_S), DAMAGE)
+                assert "the data is incomplete" in log_of(node)
+                node.process = None
+            cluster.start()
+            equal(node.get("key"), b"value")
+
+
+def test_a_volume_that_release_0_11_has_noted():
+    point = new_directory()
+    cluster = Cluster(1, "lmdb", f'[storage "lmdb"]\npath = {point}/lmdb\n')
+    node = cluster.nodes[0]
+    with contextlib.ExitStack() as stack:
+        with new_volume(point):
+            stack.enter_context(cluster)
+            node.put("key", "value")
+            node.stop()
+            [place] = Path(node.path).glob("PLACE-*")
+            place.write_text(f"1 {os.stat(point / 'lmdb').st_ino} {point}/lmdb\n")
+        equal(assert_awaits_volume(node, point / "lmdb"), str(place))
+        with new_volume(point):
+            cluster.start()
+            equal(node.get("key"), b"value")
 
 
 def test_a_save_fails_if_its_directory_cannot_be_synced():
@@ -354,33 +474,6 @@ def test_a_purge_fails_while_the_archive_is_away():
         unmount(archive.directory)
         answer = node.ask("GET", "/purge/archive")
         assert answer.status == 503 and b"is empty now" in answer.body, answer.body
-
-
-def test_backups_and_the_storage_do_not_move_to_the_root_disk():
-    def backup():
-        return node.ask("GET", "/node").json()["backup"]
-
-    backups, storage = new_directory(), new_directory()
-    conf = f'[backup]\ndir = {backups}\ninterval = 1h\n[storage "lmdb"]\npath = {storage}\n'
-    with Cluster(1, "lmdb", conf) as cluster:
-        node = cluster.nodes[0]
-        node.put("key", "value")
-        wait_for(lambda: sum(name.startswith("PLACE-") for name in os.listdir(node.path)) == 2, "both places")
-        node.stop()
-        mount = unmount(storage)
-        unmount(backups)
-        node.start()
-        wait_for(lambda: f"{storage} had files of this node" in log_of(node), "the wait for the storage")
-        mount()
-        cluster.start()
-        equal(node.get("key"), b"value")
-        error = wait_for(lambda: backup()["error"])
-        equal(os.listdir(backups), [])
-        os.remove(re.search(r"remove (\S+)", error)[1])
-        os.remove(wait_for(lambda: backup()["file"]))
-        node.stop()
-        cluster.start()
-        wait_for(lambda: os.listdir(backups), "a backup in the directory whose files were moved away")
 
 
 def test_a_purge_fails_while_a_backup_may_have_the_secret():
