@@ -9,6 +9,8 @@ libdkvcore_a_SOURCES += \
     core/archive/format.c \
     core/archive/format.h \
     core/archive/latest.c \
+    core/archive/marker.c \
+    core/archive/marker.h \
     core/archive/plan.c \
     core/archive/plan.h \
     core/archive/time_search.c \

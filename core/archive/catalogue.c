@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "archive/marker.h"
 #include "base/array.h"
 #include "base/error.h"
 #include "base/mem.h"
@@ -22,7 +23,8 @@ static void add_name(void *ctx, const char *text, uint64_t bytes)
     struct archive_name name;
 
     if (!archive_name_parse(text, &name)) {
-        c->foreign_count += strncmp(text, PROBE_PREFIX, strlen(PROBE_PREFIX)) != 0;
+        c->foreign_count += strncmp(text, PROBE_PREFIX, strlen(PROBE_PREFIX)) != 0 &&
+                            strncmp(text, ARCHIVE_MARKERS, strlen(ARCHIVE_MARKERS)) != 0;
         return;
     }
     if (c->count + c->claims_count == OBJECTS_MAX) {

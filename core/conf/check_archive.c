@@ -3,7 +3,7 @@
 
 #include "conf/internal.h"
 
-enum { TIMELINE_DIGITS = 32 };
+enum { TIMELINE_DIGITS = 32, PASS_OVER_DIGITS_MIN = 12 };
 
 static void refuse(struct conf *conf, const char *name, const char *why)
 {
@@ -69,6 +69,20 @@ static void check_beside_backup(struct conf *conf)
             "the archive is newer; remove both once the cluster serves");
 }
 
+static void check_pass_over(struct conf *conf, const struct settings_archive *s)
+{
+    size_t len = strlen(s->pass_over);
+
+    if (len == 0)
+        return;
+    if (strspn(s->pass_over, "0123456789abcdef") != len || len < PASS_OVER_DIGITS_MIN ||
+        len > TIMELINE_DIGITS)
+        refuse(conf, "pass_over", "must be a cluster's identity, or its first 12 digits");
+    else if (s->restore != SETTINGS_RESTORE_NO)
+        conf_warning(conf, conf_origin(conf, "archive.pass_over"),
+                     "archive.pass_over has no effect without archive.restore = no");
+}
+
 static void check_together(struct conf *conf)
 {
     const struct settings *s = &conf->settings;
@@ -126,6 +140,7 @@ void conf__check_archive(struct conf *conf)
     check_file(conf, "ca_file", s->ca_file);
     check_file(conf, "credentials_file", s->credentials_file);
     check_file(conf, "key_file", s->key_file);
+    check_pass_over(conf, s);
     check_together(conf);
     derive_source(conf, s);
     s->is_on = s->url[0] != '\0' && is_section_valid(conf);

@@ -56,6 +56,8 @@ libdkvcore_a_SOURCES += \
     core/node/storage/cold_reads.c \
     core/node/storage/cold_reads.h \
     core/node/storage/node_archive.c \
+    core/node/storage/backup_marker.c \
+    core/node/storage/backup_marker.h \
     core/node/storage/node_backup.c \
     core/node/storage/node_history.c \
     core/node/storage/node_revoked.c \

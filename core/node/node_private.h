@@ -259,7 +259,10 @@ char *node__backup_dir(const struct settings *settings); /* Gives the path. */
 const char *node__storage_dir(const struct node *n);
 struct backup_host node__backup_host(struct node *n);
 /* Whether backup.dir has some that a new cluster must not pass over.  It blocks. */
-bool node__has_scheduled_backups(const struct node *n);
+/* `pass_over_out` is "" unless archive.restore = no is a leftover (archive/marker.h). */
+bool node__has_scheduled_backups(const struct node *n,
+                                 char pass_over_out[ARCHIVE_PASS_OVER_DIGITS + 1]);
+struct archive_marking node__marking(const struct node *n);
 int node__restore(void *ctx, const char *path, struct kv_state *state_out, struct dkv_error *err);
 void node__close_storage(struct node *n);
 

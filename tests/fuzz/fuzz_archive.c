@@ -6,7 +6,9 @@
  *
  * The bucket also has an empty base at entry 1 of timeline 0. */
 #include <stdio.h>
+#include <string.h>
 
+#include "archive/marker.h"
 #include "base/assert.h"
 #include "bucket_mem.h"
 #include "kv/files/backup.h"
@@ -48,6 +50,8 @@ static void put_empty_base(struct bucket_mem *bucket)
 static void try_text(const uint8_t *bytes, size_t len)
 {
     struct dkv_error err = {0};
+    char formatted[ARCHIVE_NAME_MAX];
+    struct archive_marker marker;
     struct archive_name name;
     struct dkv_slice body;
     struct buf text = {0};
@@ -57,6 +61,10 @@ static void try_text(const uint8_t *bytes, size_t len)
     buf_add_u8(&text, 0);
     if (archive_name_parse((const char *)text.data, &name))
         dkv_assert(name.index > 0 && (name.kind != ARCHIVE_SEGMENT || name.first <= name.index));
+    if (archive_marker_parse((const char *)text.data, &marker)) {
+        archive_marker_format(&marker, formatted);
+        dkv_assert(strcmp(formatted, (const char *)text.data) == 0);
+    }
     buf_fini(&text);
 }
 

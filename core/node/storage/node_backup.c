@@ -14,6 +14,7 @@
 #include "common/denied.h"
 #include "datadir/mount.h"
 #include "node/node_private.h"
+#include "node/storage/backup_marker.h"
 #include "node/storage/restore_room.h"
 #include "history/files.h"
 #include "os/disk_space.h"
@@ -141,23 +142,56 @@ static int check_growth(void *ctx, enum backup_place place, uint64_t bytes, uint
 }
 
 /* An archive has later data than any backup, and a check of its own. */
-static bool find_scheduled(const struct settings *s, struct backup_entry *latest_out)
+static bool is_guarded_by_dir(const struct settings *s)
 {
+    return s->backup.dir[0] != '\0' && !s->archive.is_on;
+}
+
+/* With archive.restore = no, it finds one only if that setting is a leftover. */
+static bool find_scheduled(const struct node *n, struct backup_entry *latest_out,
+                           char pass_over_out[ARCHIVE_PASS_OVER_DIGITS + 1])
+{
+    const struct settings *s = n->settings;
+    const struct archive_marking marking = node__marking(n);
     struct backup_folder folder = {.dir = "."};
     bool is_found;
 
-    if (s->backup.dir[0] == '\0' || s->archive.is_on || s->archive.restore == SETTINGS_RESTORE_NO ||
+    pass_over_out[0] = '\0';
+    if (!is_guarded_by_dir(s) ||
         fs_posix_open(s->backup.dir, &folder.fs, &(struct dkv_error){0}) != DKV_OK)
         return false;
     folder__set_prefix(&folder, s->cluster.name, s->node.name);
-    is_found = folder__find_latest_of_any(&folder, latest_out);
+    is_found = folder__find_latest_of_any(&folder, latest_out) &&
+               (!marking.is_no || backup_shows_leftover(&folder, &marking, pass_over_out));
     folder.fs->ops->free(folder.fs);
     return is_found;
 }
 
-bool node__has_scheduled_backups(const struct node *n)
+bool node__has_scheduled_backups(const struct node *n,
+                                 char pass_over_out[ARCHIVE_PASS_OVER_DIGITS + 1])
 {
-    return find_scheduled(n->settings, &(struct backup_entry){0});
+    return find_scheduled(n, &(struct backup_entry){0}, pass_over_out);
+}
+
+static int update_marker(void *ctx, const struct cluster_identity *identity)
+{
+    const struct node *n = ctx;
+    const struct settings *s = n->settings;
+    struct archive_marking marking = node__marking(n);
+    struct backup_folder folder = {.dir = "."};
+    int status = open_dir(ctx, &folder.fs, &folder.dir_id, &(struct dkv_error){0});
+
+    if (status != DKV_OK)
+        return status;
+    folder__set_prefix(&folder, s->cluster.name, s->node.name);
+    archive_marker_set_identity(&marking.own, identity);
+    /* A directory that gets no scheduled backups has nothing to protect, and stays empty. */
+    if (s->backup.interval_us == 0 &&
+        !folder__find_latest_of_any(&folder, &(struct backup_entry){0}))
+        marking.is_no = false;
+    status = backup_update_markers(&folder, &marking);
+    folder.fs->ops->free(folder.fs);
+    return status;
 }
 
 /* A forgotten backup.restore_from would drop all that was saved since it was last used.  The restore
@@ -166,12 +200,19 @@ static int check_is_latest(const struct node *n, const struct buf *start, struct
 {
     struct kv_backup_info info;
     struct backup_entry latest;
+    char pass_over[ARCHIVE_PASS_OVER_DIGITS + 1];
 
     if (kv_backup_read_head((struct dkv_slice){start->data, start->len}, &info,
                             &(struct dkv_error){0}) != DKV_OK ||
-        !find_scheduled(n->settings, &latest) || latest.time_s < info.time_s ||
+        !find_scheduled(n, &latest, pass_over) || latest.time_s < info.time_s ||
         latest.revision <= info.revision)
         return DKV_OK;
+    if (pass_over[0] != '\0')
+        return dkv_error_set(err, BACKUP_EREFUSED,
+                             "archive.restore = no is left over; to step back again, add "
+                             "archive.pass_over = %s; or else remove it, and name the newer "
+                             "%.110s in backup.restore_from",
+                             pass_over, latest.name);
     return dkv_error_set(err, BACKUP_EREFUSED,
                          "backup.dir has a newer one, %.110s; restart the nodes with that in "
                          "backup.restore_from, or to step back, with archive.restore = no",
@@ -227,6 +268,7 @@ struct backup_host node__backup_host(struct node *n)
         .check_room = check_room,
         .check_growth = check_growth,
         .read_founding = backup->restore_from[0] != '\0' ? read_founding : NULL,
+        .update_marker = is_guarded_by_dir(n->settings) && !n->settings->dev ? update_marker : NULL,
         .demands_login = demands_login,
         .founding_name = backup->restore_from[0] != '\0' ? backup->restore_from : "backup.dir",
         .restores_survivor = true};

@@ -18,6 +18,9 @@
 #define REPORT_US SECONDS(5)
 /* A listing of a whole archive costs money, and only an operator is likely to change its result. */
 #define OCCUPIED_US SECONDS(60)
+#define LEFTOVER    "archive.restore = no is left over from an earlier start"
+
+enum { MARKER_DOUBLINGS_MAX = 10 };
 
 /* --- the job --- */
 
@@ -129,13 +132,33 @@ static void extract(struct replica_job *job)
                        "the archive is empty, and archive.restore is required");
 }
 
+/* A marker that was seen once still counts during an outage. */
+static bool may_pass_over(struct archive_founding *f)
+{
+    char pass_over[sizeof(f->pass_over)];
+
+    if (!f->marking.is_no || f->pass_over[0] != '\0')
+        return false;
+    if (!archive_shows_leftover(f->replica->config.archive.store, &f->marking, pass_over))
+        return true;
+    memcpy(f->pass_over, pass_over, sizeof(pass_over));
+    return false;
+}
+
 static void check_empty(struct replica_job *job)
 {
     struct archive_founding *f = container_of(job, struct archive_founding, job);
     struct dkv_error err = {0};
 
-    f->status = check_no_data(f->replica->config.archive.store, &err);
-    if (f->status == STATUS_EFOREIGN)
+    f->status = may_pass_over(f) ? DKV_OK : check_no_data(f->replica->config.archive.store, &err);
+    if (f->status != DKV_OK && f->marking.is_no)
+        (void)snprintf(f->extraction.error, sizeof(f->extraction.error),
+                       LEFTOVER "; %.160s; to recover the archive's data, restart the nodes "
+                                "with archive.restore = required; to start empty again, add "
+                                "archive.pass_over = %s",
+                       f->status == STATUS_EFOREIGN ? "the archive has data" : err.text,
+                       f->pass_over);
+    else if (f->status == STATUS_EFOREIGN)
         (void)snprintf(f->extraction.error, sizeof(f->extraction.error),
                        "the archive has data, and these nodes are empty; if its cluster is lost, "
                        "restart them with archive.restore = required to recover it; if another "
@@ -156,6 +179,9 @@ static void check_backup(struct replica_job *job)
     struct dkv_error err = {0};
     struct buf start = {0};
 
+    f->status = DKV_OK;
+    if (may_pass_over(f))
+        return;
     f->status = host->read_founding(host->ctx, 0, KV_BACKUP_HEAD_BYTES, &start, &err);
     if (f->status == DKV_OK)
         f->status = kv_backup_read_head((struct dkv_slice){start.data, start.len}, &backup, &err);
@@ -166,11 +192,20 @@ static void check_backup(struct replica_job *job)
         return;
     }
     f->status = archive_check_backup_is_newest(config->archive.store, &backup, &err);
-    (void)snprintf(f->extraction.error, sizeof(f->extraction.error),
-                   "%.200s; to recover from the archive, restart the nodes with archive.restore = "
-                   "required and without backup.restore_from; to take the backup anyway, with "
-                   "archive.restore = no",
-                   err.text);
+    if (f->marking.is_no)
+        (void)snprintf(f->extraction.error, sizeof(f->extraction.error),
+                       LEFTOVER
+                       "; %.140s; to recover from the archive, restart the nodes with "
+                       "archive.restore = required and without backup.restore_from; to take the "
+                       "backup again, add archive.pass_over = %s",
+                       err.text, f->pass_over);
+    else
+        (void)snprintf(
+            f->extraction.error, sizeof(f->extraction.error),
+            "%.200s; to recover from the archive, restart the nodes with archive.restore = "
+            "required and without backup.restore_from; to take the backup anyway, with "
+            "archive.restore = no",
+            err.text);
 }
 
 /* --- the raft thread --- */
@@ -199,7 +234,7 @@ static void on_checked(struct replica_job *job)
         return;
     archive__wake(r);
     /* Data that was seen once is still there during an outage, and a backup shows that there was some. */
-    if (f->status == STATUS_EFOREIGN || r->config.archive.checks_backup)
+    if (f->status == STATUS_EFOREIGN || r->config.archive.checks_backup || f->marking.is_no)
         r->config.archive.tolerates_outage = false;
     if (f->status != DKV_OK && !r->config.archive.tolerates_outage) {
         fail(f, f->extraction.error);
@@ -210,12 +245,21 @@ static void on_checked(struct replica_job *job)
     r->config.archive.must_be_empty = r->config.archive.checks_backup = false;
 }
 
+static struct archive_marking own_marking(const struct replica *r)
+{
+    struct archive_marking marking = r->config.archive.marking;
+
+    archive_marker_set_identity(&marking.own, replica_identity(r));
+    return marking;
+}
+
 static void begin_check(struct replica *r, replica_job_fn *check)
 {
     struct archive_founding *f = &r->archive->founding;
 
     f->began_us = r->now_us;
     f->phase = FOUNDING_CHECKING;
+    f->marking = own_marking(r);
     replica__submit(r, ENV_QUEUE_ARCHIVE, &f->job, check, on_checked);
 }
 
@@ -288,6 +332,42 @@ static bool is_copy(const struct replica *r)
            (answer == ARCHIVE_CONTESTED || answer == ARCHIVE_UNRELATED);
 }
 
+/* --- this node's marker --- */
+
+static void update_marker(struct replica_job *job)
+{
+    struct archive_marker_update *m = container_of(job, struct archive_marker_update, job);
+
+    m->status = archive_update_markers(job->replica->config.archive.store, &m->marking, m->had_data,
+                                       &(struct dkv_error){0});
+}
+
+/* The writer reports an archive that fails. */
+static void on_marker_updated(struct replica_job *job)
+{
+    struct archive_marker_update *m = container_of(job, struct archive_marker_update, job);
+
+    m->is_done = m->status == DKV_OK;
+    m->retry_us = job->replica->now_us + (SECONDS(1) << m->failures);
+    m->failures += m->failures < MARKER_DOUBLINGS_MAX;
+}
+
+/* The job is queued before the first upload. A bootstrap that fails leaves no marker. */
+static void begin_marker_update(struct replica *r)
+{
+    struct archive_marker_update *m = &r->archive->marker;
+    bool is_reachable = r->archive->progress.index != 0 && !m->had_data;
+
+    if (!r->config.archive.updates_markers || m->is_done || m->job.is_busy || r->is_stopping ||
+        (r->now_us < m->retry_us && !is_reachable) || !cluster_identity_is_set(replica_identity(r)))
+        return;
+    m->marking = own_marking(r);
+    m->had_data = r->config.archive.has_seen_data || r->archive->progress.index != 0;
+    replica__submit(r, ENV_QUEUE_ARCHIVE, &m->job, update_marker, on_marker_updated);
+}
+
+/* --- each turn --- */
+
 void archive__found(struct replica *r)
 {
     struct archive_founding *f = &r->archive->founding;
@@ -299,9 +379,12 @@ void archive__found(struct replica *r)
     if (replica__lacks_valid_state(r))
         return;
     if (identity__awaits_archive(r)) {
-        if (r->role == RAFT_LEADER && is_due)
+        /* Each node has its own leftover to report. */
+        if (is_due &&
+            (r->role == RAFT_LEADER || (r->leader != 0 && r->config.archive.marking.is_no)))
             begin_check(r, check_empty);
     } else if (!identity__awaits_restore(r)) {
+        begin_marker_update(r);
         if (f->phase == FOUNDING_EXTRACTED) {
             f->phase = FOUNDING_NONE;
             archive__remove_file(r, FOUNDING_PATH);

@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 
+#include "archive/marker.h"
 #include "archive/store.h"
 
 struct archive_scratch;
@@ -32,10 +33,13 @@ struct archive_host {
 
     /* The rest is for the founding of a cluster. */
     enum archive_restore restore;
-    bool must_be_empty;     /* An empty cluster is founded only once `store` has shown no data. */
-    bool tolerates_outage;  /* It is also founded if `store` cannot be listed. */
-    bool checks_backup;     /* backup.restore_from is used only if it has all writes of `store`. */
-    const char *source_url; /* for messages */
+    bool must_be_empty;    /* An empty cluster is founded only once `store` has shown no data. */
+    bool tolerates_outage; /* It is also founded if `store` cannot be listed. */
+    bool checks_backup;    /* backup.restore_from is used only if it has all writes of `store`. */
+    /* With `is_no`, the two checks apply only if a marker shows that the setting is a leftover. */
+    struct archive_marking marking;
+    bool updates_markers;
+    const char *source_url;          /* for messages */
     struct archive_store *source;    /* It may be `store`. */
     bool is_source_elsewhere;        /* It is another bucket or prefix than `store`. */
     const char *source_timeline;     /* 32 hexadecimal digits; NULL or "": the latest */

@@ -176,6 +176,19 @@ struct archive_founding {
     int status;
     uint64_t began_us, reported_us, retry_us;
     char error[ARCHIVE_ERROR_MAX];
+    struct archive_marking marking; /* for the job */
+    char
+        pass_over[ARCHIVE_PASS_OVER_DIGITS + 1]; /* "": archive.restore = no is no known leftover */
+};
+
+/* The update of this node's marker, once after each start. */
+struct archive_marker_update {
+    struct replica_job job;
+    struct archive_marking marking;
+    bool had_data, is_done;
+    int status;
+    unsigned failures;
+    uint64_t retry_us;
 };
 
 struct archive_saving {
@@ -200,6 +213,7 @@ struct archive_state {
     struct archive_writer writer;
     struct archive_inquiry inquiry;
     struct archive_founding founding;
+    struct archive_marker_update marker;
     struct archive_saving saving;
 };
 

@@ -162,25 +162,67 @@ static void report_old_backups(struct replica *r)
 {
     const struct replica_peer *holder = identity__find_old_backups(r);
     struct backup_founding *f = &r->backup->founding;
+    const char *pass_over = r->config.backup_host.pass_over;
     char why[sizeof(f->error)];
 
-    if (holder == NULL)
+    if (holder == NULL || (r->role != RAFT_LEADER && pass_over[0] == '\0'))
         return;
-    (void)snprintf(
-        why, sizeof(why),
-        "it has backups of a cluster with these names on %s, and the nodes are empty; to "
-        "recover, restart them with the newest in backup.restore_from; to start empty, "
-        "with archive.restore = no",
-        holder->member.name);
+    if (pass_over[0] != '\0')
+        (void)snprintf(why, sizeof(why),
+                       "it has backups, and archive.restore = no is left over from an earlier "
+                       "start; to recover, restart the nodes without it and with the newest in "
+                       "backup.restore_from; to start empty again, add archive.pass_over = %s",
+                       pass_over);
+    else
+        (void)snprintf(
+            why, sizeof(why),
+            "it has backups of a cluster with these names on %s, and the nodes are empty; to "
+            "recover, restart them with the newest in backup.restore_from; to start empty, "
+            "with archive.restore = no",
+            holder->member.name);
     f->began_us = r->now_us;
     fail(f, why);
+}
+
+static void update_marker(struct replica_job *job)
+{
+    struct backup_marker_update *m = container_of(job, struct backup_marker_update, job);
+    const struct backup_host *host = &job->replica->config.backup_host;
+
+    m->status = host->update_marker(host->ctx, &m->identity);
+}
+
+/* The schedule reports a directory that fails. */
+static void on_marker_updated(struct replica_job *job)
+{
+    struct backup_marker_update *m = container_of(job, struct backup_marker_update, job);
+
+    m->due_us = m->status == DKV_OK ? UINT64_MAX : job->replica->now_us + RETRY_US;
+}
+
+/* The job is queued before the first scheduled backup. It is repeated after each, because the files
+ * may have been moved away. */
+static void begin_marker_update(struct replica *r)
+{
+    struct backup_marker_update *m = &r->backup->marker;
+    uint64_t saved_s = r->backup->schedule.view.success_s;
+
+    if (r->config.backup_host.update_marker == NULL || m->job.is_busy ||
+        (r->now_us < m->due_us && saved_s == m->saved_s) || r->is_stopping ||
+        !cluster_identity_is_set(replica_identity(r)) || replica__lacks_valid_state(r) ||
+        backup__awaits_content(r))
+        return;
+    m->identity = *replica_identity(r);
+    m->saved_s = saved_s;
+    replica__submit(r, ENV_QUEUE_SNAPSHOTS, &m->job, update_marker, on_marker_updated);
 }
 
 void founding__turn(struct replica *r)
 {
     struct backup_founding *f = &r->backup->founding;
 
-    if (r->role == RAFT_LEADER && r->now_us >= f->retry_us && identity__awaits_archive(r))
+    begin_marker_update(r);
+    if (r->leader != 0 && r->now_us >= f->retry_us && identity__awaits_archive(r))
         report_old_backups(r);
     if (!is_due(r))
         return;

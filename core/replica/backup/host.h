@@ -5,6 +5,7 @@
 #ifndef REPLICA_BACKUP_HOST_H
 #define REPLICA_BACKUP_HOST_H
 
+#include "archive/marker.h"
 #include "base/buf.h"
 #include "base/fs.h"
 #include "kv/files/footprint.h"
@@ -30,10 +31,14 @@ struct backup_host {
      * end. Without it, this node asks for an empty cluster. */
     int (*read_founding)(void *ctx, uint64_t offset, size_t len, struct buf *to,
                          struct dkv_error *err);
+    /* Updates this node's marker in backup.dir (archive/marker.h), on the thread of open_dir. */
+    int (*update_marker)(void *ctx, const struct cluster_identity *identity);
     /* Whether this valid table of tokens has authentication enabled. */
     bool (*demands_login)(struct dkv_slice tokens);
     const char *founding_name; /* of that backup, for people */
-    bool restores_survivor;    /* After --recover-alone, revisions continue at wall_clock_us. */
+    /* If backup.dir shows that archive.restore = no is a leftover, this value would renew it. */
+    char pass_over[ARCHIVE_PASS_OVER_DIGITS + 1];
+    bool restores_survivor; /* After --recover-alone, revisions continue at wall_clock_us. */
 };
 
 #endif

@@ -152,8 +152,8 @@ static void backup__turn(struct replica *r)
     if (r->backup->is_cancelled || r->is_failed)
         return;
     download__turn(r);
-    schedule__turn(r);
     founding__turn(r);
+    schedule__turn(r);
     survivor__turn(r);
     if (!r->backup->has_met_restore)
         return;

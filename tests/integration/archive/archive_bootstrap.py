@@ -9,10 +9,12 @@ from pathlib import Path
 
 from bundles import (DKVCTL, DKVD, admin, attempt, await_voters, bundle, init, install, run, run_tests, running,
                      start_three, stop)
-from buckets import Archive, dkvctl, flush
+from buckets import Archive, dkvctl, expect, flush, new_directory
+from mixed_cluster import log_of
 from nodes import PATIENCE_S, Cluster, equal, wait_for
 
-NOT_FOUND, DATA = 3, 65
+NOT_FOUND, DATA, CONFIG = 3, 65, 78
+NO = "[archive]\nrestore = no\n"
 MAJORITY = "\n[cluster]\nbootstrap = yes\n"
 
 
@@ -170,6 +172,166 @@ def test_a_waiting_majority_leaves_the_survivor_its_data():
         survivor.start()
         equal([node.process.wait(PATIENCE_S) for node in wiped], [DATA, DATA])
         equal(dkvctl(survivor, "get", "--stale", "a"), (0, "value"))
+
+
+def restart(cluster, conf, loses_data=False):
+    for node in cluster.nodes:
+        node.kill()
+        if loses_data:
+            shutil.rmtree(node.path)
+    cluster.conf = conf + "[raft]\nelection_timeout = 1s\n"
+    for node in cluster.nodes:
+        node.start()
+
+
+def lose_all(cluster, conf):
+    restart(cluster, conf, loses_data=True)
+
+
+def assert_serves(cluster, value):
+    cluster.start()
+    equal([node.get("key") for node in cluster.nodes], [value] * len(cluster.nodes))
+
+
+def await_leftover(cluster):
+    """Returns the advice, and the line of it that takes the old state again."""
+    def advice():
+        text = " ".join(dkvctl(node, "status")[1].split())
+        return re.search(r"restore = no is left over.*(pass_over = \w+).*", text)
+
+    node = cluster.nodes[0]
+    found = wait_for(advice, "the advice")
+    wait_for(lambda: any(found[1] in log_of(each) for each in cluster.nodes), "the advice in the log")
+    equal([each.ask("GET", "/kv/key").status for each in cluster.nodes], [503] * len(cluster.nodes))
+    return found[0], f"[archive]\n{found[1]}\n"
+
+
+def save(node):
+    path = new_directory() / "backup"
+    expect(dkvctl(node, "snapshot", "save", path), 0)
+    return f"[backup]\nrestore_from = {path}\n"
+
+
+def write_old_and_new(node):
+    node.put("key", "old")
+    backup = save(node)
+    node.put("key", "new")
+    return backup
+
+
+def take_over_and_write(node, value):
+    expect(dkvctl(node, "archive", "takeover", "--yes"), 0)
+    node.put("key", value)
+    flush(node)
+
+
+def await_marker(directory, node):
+    identity = node.ask("GET", "/node").json()["identity"]
+    wait_for(lambda: any(identity + "-" in path.name for path in directory.rglob("*")
+                         if "restore-no" in str(path)), "a marker")
+
+
+def test_restore_no_lets_a_backup_beat_the_archive_once():
+    archive = Archive()
+    with Cluster(2, conf=archive.conf()) as cluster:
+        node = cluster.nodes[0]
+        leftover = archive.conf(restore="no") + write_old_and_new(node)
+        flush(node)
+        lose_all(cluster, leftover)
+        assert_serves(cluster, b"old")
+        await_marker(archive.directory, node)
+        lose_all(cluster, leftover)
+        leftover += await_leftover(cluster)[1]
+        restart(cluster, leftover)
+        assert_serves(cluster, b"old")
+        take_over_and_write(node, "newest")
+        lose_all(cluster, leftover)
+        assert "restore = required and without backup.restore_from" in await_leftover(cluster)[0]
+        restart(cluster, archive.conf(restore="required"))
+        assert_serves(cluster, b"newest")
+        lose_all(cluster, leftover)
+        assert_serves(cluster, b"old")
+
+
+def test_restore_no_starts_empty_once_also_at_other_addresses():
+    archive = Archive()
+    with Cluster(1, conf=archive.conf(restore="no")) as cluster:
+        backup = write_old_and_new(cluster.nodes[0])
+        flush(cluster.nodes[0])
+    with Cluster(1) as cluster:
+        node = cluster.nodes[0]
+        lose_all(cluster, archive.conf(restore="no") + backup)
+        await_leftover(cluster)
+        lose_all(cluster, archive.conf(restore="no"))
+        leftover = archive.conf(restore="no") + await_leftover(cluster)[1]
+        restart(cluster, leftover)
+        assert_serves(cluster, None)
+        take_over_and_write(node, "newest")
+        lose_all(cluster, leftover)
+        assert "restore = required" in await_leftover(cluster)[0]
+        restart(cluster, archive.conf(restore="required"))
+        assert_serves(cluster, b"newest")
+
+
+def test_restore_no_that_is_written_anew_is_no_leftover():
+    archive = Archive()
+    with Cluster(1, conf=archive.conf()) as cluster:
+        node = cluster.nodes[0]
+        first = write_old_and_new(node)
+        flush(node)
+        with Cluster(1, conf=archive.conf(restore="no") + first) as rehearsal:
+            await_marker(archive.directory, rehearsal.nodes[0])
+        lose_all(cluster, archive.conf(restore="no") + first)
+        assert_serves(cluster, b"old")
+        take_over_and_write(node, "second")
+        second = save(node)
+        take_over_and_write(node, "third")
+        lose_all(cluster, archive.conf(restore="no") + second)
+        assert_serves(cluster, b"second")
+        take_over_and_write(node, "fourth")
+        restart(cluster, archive.conf())
+        assert_serves(cluster, b"fourth")
+        flush(node)
+        lose_all(cluster, archive.conf(restore="no") + second)
+        assert_serves(cluster, b"second")
+
+
+def test_restore_no_passes_over_scheduled_backups_once():
+    def revision_of(path):
+        return int(path.stem.rpartition("-r")[2])
+
+    def await_backup(value):
+        node.put("key", value)
+        revision = node.ask("GET", "/node").json()["revision"]
+        wait_for(lambda: any(revision_of(path) >= revision for path in backups.glob("*-n1-*.backup")), "a backup")
+
+    backups = new_directory()
+    schedule = f"[backup]\ndir = {backups}\ninterval = 1s\n"
+    with Cluster(2, conf=schedule) as cluster:
+        node = cluster.nodes[0]
+        old = write_old_and_new(node)
+        await_backup("new")
+        lose_all(cluster, schedule + old + NO)
+        assert_serves(cluster, b"old")
+        await_backup("second")
+        for source, value in (old, b"old"), ("", None):
+            lose_all(cluster, schedule + source + NO)
+            leftover = schedule + source + NO + await_leftover(cluster)[1]
+            restart(cluster, leftover)
+            assert_serves(cluster, value)
+            await_backup("last")
+        lose_all(cluster, leftover)
+        assert "with the newest in backup.restore_from" in await_leftover(cluster)[0]
+        newest = max(backups.glob("*.backup"), key=revision_of)
+        kept = shutil.copy(newest, new_directory())
+        restart(cluster, schedule + f"restore_from = {kept}\n")
+        assert_serves(cluster, b"last")
+
+
+def test_restore_no_is_renewed_only_by_an_identity():
+    for value in "yes", "0123456789a", "0" * 33:
+        expect(Archive().dkvd("--check-config", restore="no", pass_over=value), CONFIG, "a cluster's identity")
+    expect(Archive().dkvd("--check-config", pass_over="0" * 32), 0, "no effect without archive.restore = no")
 
 
 run_tests(globals())

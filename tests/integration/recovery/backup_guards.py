@@ -238,8 +238,9 @@ def test_new_nodes_do_not_pass_over_scheduled_backups():
         start_with(f"restore_from = {newest}\n")
         equal(node.get("key"), b"new")
         for conf, value in (old, b"old"), ("", None):
+            lost = node.ask("GET", "/node").json()["identity"]
             lose_all()
-            start_with(conf + "[archive]\nrestore = no\n")
+            start_with(conf + f"[archive]\nrestore = no\npass_over = {lost}\n")
             equal(node.get("key"), value)
 
 

@@ -384,6 +384,7 @@ def test_a_rebuilt_cluster_keeps_the_backups_of_the_lost_one():
             return wait_for(lambda: cluster.nodes[0].ask("GET", "/node").json()["backup"]["file"])
 
         lost = newest()
+        cluster.conf += "\npass_over = " + cluster.nodes[0].ask("GET", "/node").json()["identity"]
         wipe(cluster)
         cluster.start()
         assert newest() != lost and os.path.exists(lost)

@@ -9,7 +9,7 @@ from mixed_cluster import log_of
 from nodes import WORK, Cluster, Tap, equal, tests_of, wait_for
 
 SHARED = (f"[backup]\ndir = {WORK}/backups\ninterval = 1h\n"
-          f"[archive]\nurl = file://{WORK}/archive\nencrypt = no\nrestore = no\n")
+          f"[archive]\nurl = file://{WORK}/archive\nencrypt = no\n")
 
 
 def ctl(cluster, *words, code=0):
@@ -66,7 +66,7 @@ os.mkdir(WORK + "/archive")
 with Cluster(1, conf=SHARED, tokens=True) as production:
     ctl(production, "archive", "flush")
     wait_for(lambda: glob.glob(WORK + "/backups/*.backup"), "a backup")
-    with Cluster(1, conf=SHARED, tokens=True) as staging:
+    with Cluster(1, conf=SHARED + "restore = no\n", tokens=True) as staging:
         for test in tests_of(dict(globals())):
             tap.run(test)
 tap.finish()
