@@ -6,6 +6,9 @@ import encodings.idna  # noqa: F401
 import ssl
 from pathlib import Path
 
+# The module ssl has this flag of OpenSSL only from Python 3.10 on.
+VERIFY_X509_PARTIAL_CHAIN = 0x80000
+
 
 class TlsFiles:
     """Each new connection reads the files again, so that they can be replaced. Only new contents are parsed."""
@@ -25,6 +28,8 @@ class TlsFiles:
     def parse(self) -> ssl.SSLContext:
         """Its errors name the file."""
         context, name = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), "cacert"
+        # As for dkvctl, each certificate in the file is trusted, also that of a CA below a root.
+        context.verify_flags |= VERIFY_X509_PARTIAL_CHAIN
         context.set_alpn_protocols(["http/1.1"])
         try:
             if name in self.paths:

@@ -5,10 +5,11 @@ import contextlib
 import inspect
 import select
 import socket
+import struct
 import sys
 import threading
 
-from nodes import PATIENCE_S, SRCDIR, equal
+from nodes import PATIENCE_S, SRCDIR, equal, wait_for
 
 sys.path.insert(0, SRCDIR + "/contrib/python")
 import dkv  # noqa: E402
@@ -101,10 +102,21 @@ class Relay:
         self.port, self.listener = node.port, socket.create_server(address)
         self.url = f"http://{address[0]}:{self.listener.getsockname()[1]}"
         self.connections, self.cuts, self.is_silent, self.spares_check = 0, [], False, True
-        self.open = set()
+        self.open, self.tls = set(), None
+        # A request on one of these connections is counted, and gets a reset or no answer.
+        self.forgotten, self.resets, self.dropped = set(), False, 0
         # It sees each piece of a request, and may return an answer in place of the node's.
         self.on_request = lambda data: None
         threading.Thread(target=self.accept, daemon=True).start()
+
+    def leave_idle(self, client, count):
+        """Makes the client open so many connections."""
+        def hold(_):
+            wait_for(lambda: len(self.open) >= count)
+        self.on_request = hold
+        for end in [in_thread(lambda: client.get("any")) for _ in range(count)]:
+            end()
+        self.on_request = lambda data: None
 
     def accept(self):
         while near := self.listener.accept()[0]:
@@ -114,7 +126,8 @@ class Relay:
 
     def relay(self, near):
         try:
-            self.pass_on(near)
+            with contextlib.suppress(OSError):
+                self.pass_on(self.tls.wrap_socket(near, server_side=True) if self.tls else near)
         finally:
             self.open.discard(near)
 
@@ -125,7 +138,11 @@ class Relay:
                 if source is near:
                     requests += 1
                     is_spared = self.spares_check and requests == 1 and data.startswith(b"GET /node ")
-                if is_spared:
+                if near in self.forgotten:
+                    self.dropped += source is near
+                    if self.resets:
+                        return near.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+                elif is_spared:
                     (far if source is near else near).sendall(data)
                 elif source is near and (answer := self.on_request(data)):
                     return near.sendall(answer)

@@ -1,5 +1,5 @@
 """Watches, mirrors and locks of both clients of contrib/python, also while secrets, names and clusters change."""
-# needs: module:h11
+# needs: openssl module:h11
 # stages: gcc
 import concurrent.futures
 import contextlib
@@ -13,6 +13,8 @@ import random
 import re
 import shutil
 import socket
+import ssl
+import subprocess
 import weakref
 from pathlib import Path
 from unittest import mock
@@ -280,6 +282,35 @@ def test_tls_verifies_the_name_and_not_its_address():
             raise AssertionError("the certificate was accepted")
         equal(get("localhost", PATIENCE_S), None)
         wait_for(is_refused)
+
+
+def test_tls_trusts_a_ca_below_a_root_and_none_beside_it():
+    def issue(name, issuer, *extensions):
+        signer = ["-CA", issuer + ".pem", "-CAkey", issuer + ".key"] if issuer else []
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=" + name, *signer,
+                        "-keyout", name + ".key", "-out", name + ".pem", *(f"-addext={each}" for each in extensions)],
+                       cwd=WORK, check=True, capture_output=True)
+    for name, issuer in ("root", None), ("issuing", "root"), ("beside", "root"):
+        issue(name, issuer, "basicConstraints=critical,CA:true")
+    issue("front", "issuing", "basicConstraints=CA:false", "subjectAltName=IP:127.0.0.1")
+    chain, context = Path(WORK, "chain.pem"), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    chain.write_text(Path(WORK, "front.pem").read_text() + Path(WORK, "issuing.pem").read_text())
+    context.load_cert_chain(chain, WORK + "/front.key")
+    relay = Relay(node)
+    relay.tls = context
+
+    def get(ca, timeout):
+        return Client(relay.url.replace("http", "https"), token=cluster.token, cacert=f"{WORK}/{ca}.pem").get(
+            "absent", timeout=timeout)
+
+    def is_refused():
+        try:
+            get("beside", 0.3)
+        except dkv.Unavailable as error:
+            return "certificate verify failed" in str(error)
+        raise AssertionError("the certificate was accepted")
+    equal([get(ca, PATIENCE_S) for ca in ("root", "issuing")], [None, None])
+    wait_for(is_refused)
 
 
 def test_a_mirror_starts_over_on_a_rebuilt_cluster_and_a_watch_ends():
