@@ -20,7 +20,7 @@ class ConfigError(Error):
 
 
 class Unavailable(Error):
-    """No node has served the call in time."""
+    """No node has served the call in time, or it has waited too long in the queue of an AsyncClient."""
 
 
 class Closed(Error):

@@ -93,15 +93,19 @@ class Exchange:
 
     async def ask(self, connection: Connection, sent: float) -> Reply:
         node, request, timeout = self.node, self.request, self.timeout(self.request.wait)
-        if request.is_long and request.turn:
-            request.turn.leave()
+        if request.is_long and request.slot:
+            request.slot.is_served = True
+            request.slot.leave()
         response = await connection.ask(request.method, node.endpoint.path + request.target(),
                                         self.headers | request.headers, request.body, timeout)
+        node.answered_at = now()
         if not request.wait:
-            self.transport.latency = max(now() - sent, self.transport.latency / 2)
+            self.transport.latency = max(node.answered_at - sent, self.transport.latency / 2)
         if request.kind is Kind.STREAM and response.status == 200:
             return Reply(node, sent, response, connection)
         await connection.read_body(response, timeout, self.deadline)
+        if request.slot:
+            request.slot.is_served = True
         self.use(None)
         node.take_back(connection)
         return Reply(node, sent, response)

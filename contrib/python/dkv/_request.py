@@ -14,7 +14,8 @@ from ._connection import Connection, Response
 from ._data import to_bytes
 from ._endpoint import Node
 from ._errors import Error, Unavailable
-from ._wait import Turn, Waiter
+from ._slots import Slot
+from ._wait import Waiter
 
 TRANSIENT = {408, 429, 500, 502, 503, 504}
 # The code says that another cluster has, or may have, taken the place of the client's.
@@ -61,7 +62,7 @@ class Request:
     is_renewal: bool = False  # It does not queue behind other upkeep either, because a delay would cost the lease.
     binding: Binding | None = None
     doubted_at: float = -math.inf  # Earlier checks of the cluster do not hold for it.
-    turn: Turn | None = None  # It has the slot of the last attempt.
+    slot: Slot | None = None  # The last attempt had this one.
     token: str = ""  # The last attempt was sent with it.
     was_sent: bool = False
     may_have_applied: bool = False
@@ -71,6 +72,11 @@ class Request:
     def is_long(self) -> bool:
         """Whether it may keep its connection although the node is healthy."""
         return bool(self.wait) or self.kind is Kind.STREAM
+
+    @property
+    def is_urgent(self) -> bool:
+        """A watch goes before new calls, and so does what continues earlier work, such as a page or a release."""
+        return self.kind is Kind.STREAM or (self.binding is not None and self.binding.generation is not None)
 
     def target(self) -> str:
         query = "&".join([f"{name}={escape(name, value)}" for name, value in self.query.items() if value is not None])

@@ -92,9 +92,6 @@ class Semaphore:
         self.size = size
         self.queues: dict[int, list[Turn]] = {}
 
-    def is_full(self) -> bool:
-        return len(self.queues.get(os.getpid(), [])) >= self.size
-
     def join(self) -> Turn:
         """The caller must leave, whether or not it is admitted."""
         return Turn(self.queues.setdefault(os.getpid(), []), self.size)

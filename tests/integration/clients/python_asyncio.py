@@ -163,6 +163,17 @@ async def test_calls_that_are_cancelled_early_leave_a_silent_node():
         assert other.connections
 
 
+async def test_calls_that_are_cancelled_early_leave_dead_idle_connections():
+    relay = Relay(node)
+    async with connect(relay.url) as client:
+        await asyncio.gather(*(client.get("any") for _ in range(8)))
+        relay.forgotten = set(relay.open)
+        for _ in range(4):
+            with contextlib.suppress(asyncio.TimeoutError):
+                await asyncio.wait_for(client.get("any"), 0.3)
+        assert relay.dropped <= 1, relay.dropped
+
+
 async def test_a_renewal_does_not_queue_behind_requests_for_other_locks():
     async with connect() as client, client.lease(TTL) as lease:
         with contextlib.ExitStack() as slots:
