@@ -65,7 +65,7 @@ bool client_may_send_secret(const struct client *client, const struct endpoint *
     }
     if (exposed == NULL)
         return true;
-    *verdict_out = (struct verdict){.exit = CTL_USAGE, .code = "clear_text"};
+    *verdict_out = (struct verdict){.exit = CTL_USAGE, .code = CLEAR_TEXT};
     (void)snprintf(verdict_out->text, sizeof(verdict_out->text),
                    "a token or a password would go to %s in clear text; begin each endpoint with "
                    "https:// for TLS, or with http:// to allow that",

@@ -1,6 +1,7 @@
 /* The warnings of a status report, and the steps that an operator should take next. */
+#include "cli/status/advice.h"
+
 #include <stdarg.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/human.h"
@@ -10,12 +11,7 @@
 
 enum { FAR_BEHIND = 10000, HALF_FULL_PERCENT = 50 };
 
-struct advice {
-    const json_t *report, *survey, *nodes, *rows;
-    json_t *warnings, *steps;
-};
-
-static void DKV_PRINTF(2, 3) add(json_t *list, const char *format, ...)
+void advice_add(json_t *list, const char *format, ...)
 {
     va_list arguments;
 
@@ -24,8 +20,7 @@ static void DKV_PRINTF(2, 3) add(json_t *list, const char *format, ...)
     va_end(arguments);
 }
 
-/* Leaves in `to` the names of the members whose field has this value, and returns how many. */
-static size_t name_those(const json_t *rows, const char *field, const char *value, struct buf *to)
+size_t advice_name_those(const json_t *rows, const char *field, const char *value, struct buf *to)
 {
     size_t count = 0;
 
@@ -77,6 +72,11 @@ static const char *step_of(const struct advice *advice, const json_t *row)
         return "misses_deletes";
     if (is_refusing(advice, row))
         return "refusing";
+    /* advise_on_strangers() has the step for a member that has lost its data. */
+    if (field_find_named(json_object_get(advice->survey, "joining"), field_text(row, "name")) !=
+            NULL &&
+        field_is(row, "state", "unreachable"))
+        return "joining";
     if (field_is(row, "state", "unreachable") && !is_down(advice, row))
         return "disconnected";
     if (field_is(row, "state", "no_content") && !is_any_down(advice))
@@ -84,7 +84,7 @@ static const char *step_of(const struct advice *advice, const json_t *row)
     return field_text(row, "state");
 }
 
-static size_t name_for_step(const struct advice *advice, const char *step, struct buf *to)
+size_t advice_name_for_step(const struct advice *advice, const char *step, struct buf *to)
 {
     size_t count = 0;
 
@@ -96,165 +96,17 @@ static size_t name_for_step(const struct advice *advice, const char *step, struc
     return count;
 }
 
-/* As in an election, the last term counts first, and then the length of the log. */
-static const json_t *find_survivor(const struct advice *advice)
-{
-    const json_t *best = NULL;
-
-    for (size_t i = 0; i < json_array_size(advice->rows); i++) {
-        const json_t *node =
-            field_find_named(advice->nodes, field_text(json_array_get(advice->rows, i), "name"));
-        const char *field = field_u64(node, "last_log_term") != field_u64(best, "last_log_term")
-                                ? "last_log_term"
-                                : "last_log_index";
-
-        if (field_exists(node, "identity") && field_u64(node, field) > field_u64(best, field))
-            best = node;
-    }
-    return best;
-}
-
-static void advise_recovery(struct advice *advice, const char *condition, const json_t *survivor)
-{
-    const char *name = field_text(survivor, "name"), *at = getenv("DKVCTL_RECOVER_COMMAND");
-    struct buf step = {0};
-
-    if (at == NULL || at[0] == '\0')
-        at = "stop it, run \"dkvd --recover-alone DATA_DIR\" there as its user, and "
-             "start it.";
-    while (*at != '\0') {
-        if (strncmp(at, "{node}", strlen("{node}")) == 0) {
-            buf_add_text(&step, name);
-            at += strlen("{node}");
-        } else {
-            buf_add_u8(&step, (uint8_t)*at++);
-        }
-    }
-    add(advice->steps,
-        "%s, let %s go on alone, which loses the writes that it lacks (\"A majority is lost\" in "
-        "recovery.md): %s",
-        condition, name, buf_to_text(&step));
-    buf_fini(&step);
-}
-
-static bool is_majority_empty(const struct advice *advice)
-{
-    uint64_t voters = field_u64(advice->report, "voters"), left = voters;
-
-    FOR_EACH_JSON (row, advice->rows) {
-        left -= field_is(row, "role", "voter") && field_is(row, "state", "empty");
-    }
-    return left <= voters / 2;
-}
-
-static bool are_all_empty(const json_t *nodes)
-{
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        if (!report_is_empty_node(json_array_get(nodes, i)))
-            return false;
-    }
-    return true;
-}
-
-static void name_joiners(const json_t *nodes, struct buf *to)
-{
-    json_t *sorted = json_array();
-
-    FOR_EACH_JSON (node, nodes) {
-        if (report_is_joiner(node))
-            field_insert_named(sorted, json_incref(node));
-    }
-    FOR_EACH_JSON (node, sorted) {
-        buf_addf(to, "%s%s", to->len == 0 ? "" : ", ", field_text(node, "name"));
-    }
-    json_decref(sorted);
-}
-
-/* Empty nodes look the same before a bootstrap as after the loss of their disks, so only the
- * operator knows whether a new cluster is right. */
-static void advise_on_bootstrap(struct advice *advice)
-{
-    struct buf down = {0}, joiners = {0};
-
-    name_joiners(json_object_get(advice->survey, "nodes"), &joiners);
-    if (name_for_step(advice, "unreachable", &down) > 0)
-        add(advice->steps,
-            "The nodes that answer have no data, and wait for the others. Start dkvd on %s if it "
-            "does not run there, and give all nodes in --endpoints. A new cluster forms only if "
-            "none has cluster.join or cluster.bootstrap = no.",
-            buf_to_text(&down));
-    if (joiners.len > 0)
-        add(advice->steps,
-            "The nodes that answer have no data, and none of them can add %s. To join a running "
-            "cluster, run \"dkvctl members add\" with its nodes in --endpoints. Only for a new, "
-            "empty cluster: on every node, remove cluster.join if it is set, list all nodes in "
-            "cluster.peers, set cluster.bootstrap = all, and restart it.",
-            buf_to_text(&joiners));
-    if (joiners.len == 0 && name_those(advice->rows, "state", "unreachable", &down) == 0)
-        add(advice->steps,
-            "All nodes answer and have no data, so a cluster should form within seconds. If none "
-            "does, check that they have the same cluster.name and cluster.peers, that none has "
-            "cluster.bootstrap = no, and that they reach each other's peer ports.");
-    buf_fini(&down);
-    buf_fini(&joiners);
-}
-
 static void advise_on_refusals(struct advice *advice)
 {
     struct buf names = {0};
 
-    if (name_for_step(advice, "refusing", &names) > 0)
-        add(advice->steps,
+    if (advice_name_for_step(advice, "refusing", &names) > 0)
+        advice_add(
+            advice->steps,
             "A server answers for %s, but cannot be asked; the warnings say why. Check that it is "
             "dkvd, and then its log and its peer port.",
             buf_to_text(&names));
     buf_fini(&names);
-}
-
-static void advise_on_missing(struct advice *advice, const json_t *survivor)
-{
-    struct buf down = {0};
-
-    if (name_for_step(advice, "unreachable", &down) > 0)
-        add(advice->steps,
-            "Start dkvd on %s, or repair the network. Nothing is lost meanwhile. "
-            "If only the nodes that answer are cut off, the others may still serve.",
-            buf_to_text(&down));
-    if (survivor != NULL)
-        advise_recovery(advice, "Only if no majority can ever start again", survivor);
-    else
-        add(advice->steps, "Only if no majority can ever start again, see \"A majority is lost\" "
-                           "in recovery.md.");
-    buf_fini(&down);
-}
-
-static void advise_without_leader(struct advice *advice)
-{
-    uint64_t voters = field_u64(advice->report, "voters");
-    const json_t *survivor = find_survivor(advice);
-    struct buf missing = {0};
-
-    name_those(advice->rows, "state", "unreachable", &missing);
-    if (are_all_empty(advice->nodes)) {
-        advise_on_bootstrap(advice);
-    } else if (voters == 0) {
-        add(advice->steps, "These nodes do not name their members. Give all nodes in --endpoints, "
-                           "and start those that do not answer.");
-    } else if (field_u64(advice->report, "voting") > voters / 2) {
-        add(advice->steps, "A quorum answers, so an election should end within seconds. If none "
-                           "does, check that the nodes reach each other's peer ports; "
-                           "\"dkvctl health\" says what each waits for.");
-    } else if (survivor != NULL && missing.len == 0 && is_majority_empty(advice)) {
-        advise_recovery(
-            advice, "Too many voters have lost their data. Unless their disks can be brought back",
-            survivor);
-    } else if (missing.len > 0) {
-        advise_on_missing(advice, survivor);
-    } else {
-        add(advice->steps, "Too many voters are starting or recovering. If that lasts, see "
-                           "\"The log is corrupted\" in recovery.md.");
-    }
-    buf_fini(&missing);
 }
 
 /* Only the node itself knows why its restore does not advance. */
@@ -268,11 +120,14 @@ static void advise_on_restores(struct advice *advice)
         is_founding |= field_is_true(restore, "founding");
         is_stalled |= field_exists(restore, "error");
         if (field_exists(restore, "error"))
-            add(advice->steps, "The restore is stalled on %s: %s. It then goes on by itself.",
-                field_text(node, "name"), field_text(restore, "error"));
+            advice_add(advice->steps,
+                       "The restore is stalled on %s: %s. It then goes on by itself.",
+                       field_text(node, "name"), field_text(restore, "error"));
     }
-    if (is_founding && !is_stalled)
-        add(advice->steps, "Wait until backup.restore_from or the archive has been restored.");
+    /* A restore begins only under a leader. */
+    if (is_founding && !is_stalled && field_exists(advice->report, "leader"))
+        advice_add(advice->steps,
+                   "Wait until backup.restore_from or the archive has been restored.");
 }
 
 static bool awaits_snapshot(const char *state)
@@ -303,8 +158,9 @@ static bool advise_on_space(struct advice *advice)
         is_stalled |= field_is(row, "role", "leader") || awaits_snapshot(field_text(row, "state"));
     }
     if (names.len > 0)
-        add(advice->steps, "Free disk space for a snapshot on %s; the warnings say how much.",
-            buf_to_text(&names));
+        advice_add(advice->steps,
+                   "Free disk space for a snapshot on %s; the warnings say how much.",
+                   buf_to_text(&names));
     buf_fini(&names);
     return is_stalled;
 }
@@ -349,8 +205,9 @@ static void advise_by_state(struct advice *advice)
             continue;
         if (is_stalled && awaits_snapshot(steps[i].state))
             continue;
-        if (name_for_step(advice, steps[i].state, &names) > 0)
-            add(advice->steps, "%s%s%s", steps[i].before, buf_to_text(&names), steps[i].after);
+        if (advice_name_for_step(advice, steps[i].state, &names) > 0)
+            advice_add(advice->steps, "%s%s%s", steps[i].before, buf_to_text(&names),
+                       steps[i].after);
     }
     buf_fini(&names);
 }
@@ -381,7 +238,8 @@ static void advise_on_unused_space(struct advice *advice, const json_t *row)
 
     if (field_is(row, "state", "ok") && !has_warning(row, "disk_almost_full") && is_worthwhile &&
         can_defragment(node))
-        add(advice->steps,
+        advice_add(
+            advice->steps,
             "The disk of %s that has its storage is %.0f%% full. `etcdctl defrag` would return %s "
             "that the storage does not use.",
             field_text(row, "name"), percent, human_size(unused).text);
@@ -396,7 +254,7 @@ static void advise_on_strangers(struct advice *advice)
         const json_t *conflict = json_object_get(json_array_get(advice->nodes, i), "conflict");
 
         if (json_is_object(conflict)) {
-            add(advice->steps, "See \"Two clusters\" in recovery.md.");
+            advice_add(advice->steps, "See \"Two clusters\" in recovery.md.");
             break;
         }
     }
@@ -406,8 +264,8 @@ static void advise_on_strangers(struct advice *advice)
         const char *command = field_text(commands, is_member ? "members replace" : "members add");
         const char *bare = is_member ? "dkvctl members replace" : "dkvctl members add";
 
-        add(advice->steps, "%s asks to join. To let it in, run \"%s %s\".", name,
-            commands != NULL ? command : bare, name);
+        advice_add(advice->steps, "%s asks to join. To let it in, run \"%s %s\".", name,
+                   commands != NULL ? command : bare, name);
     }
 }
 
@@ -422,7 +280,8 @@ static void advise_on_lifetimes(struct advice *advice)
 
         if (lifetime_s >= old_default_s && lifetime_s <= old_default_s + 2 &&
             strncmp(field_text(own, "issuer"), "CA of ", strlen("CA of ")) == 0) {
-            add(advice->steps,
+            advice_add(
+                advice->steps,
                 "The certificates of dkv 0.4 last one year. In a cluster from \"dkvctl init\", one "
                 "\"dkvctl bundle renew\" gives certificates that last as long as the CA.");
             return;
@@ -444,11 +303,11 @@ static void warn_if_mixed(struct advice *advice, const char *field, const char *
         if (value[0] == '\0' || json_object_get(seen, value) != NULL)
             continue;
         json_object_set_new(seen, value, json_true());
-        name_those(advice->rows, field, value, &names);
+        advice_name_those(advice->rows, field, value, &names);
         buf_addf(&text, "%s%s on %s", text.len == 0 ? "" : "; ", value, buf_to_text(&names));
     }
     if (json_object_size(seen) > 1)
-        add(advice->warnings, "%s: %s. %s", what, buf_to_text(&text), remedy);
+        advice_add(advice->warnings, "%s: %s. %s", what, buf_to_text(&text), remedy);
     json_decref(seen);
     buf_fini(&text);
     buf_fini(&names);
@@ -460,15 +319,16 @@ static void warn_of_member(struct advice *advice, const json_t *row)
     const json_t *failure = failure_of(advice, row);
 
     if (is_refusing(advice, row))
-        add(advice->warnings, "%s cannot be asked from here: %s.", name,
-            field_text(failure, "error"));
+        advice_add(advice->warnings, "%s cannot be asked from here: %s.", name,
+                   field_text(failure, "error"));
     if (field_is(row, "state", "ok") && field_u64(row, "lag") > FAR_BEHIND)
-        add(advice->warnings, "%s is %s entries behind; check its disk and its network.", name,
-            human_count(field_number(row, "lag")).text);
+        advice_add(advice->warnings, "%s is %s entries behind; check its disk and its network.",
+                   name, human_count(field_number(row, "lag")).text);
     if (!field_is(row, "state", "unreachable") && !field_is(row, "state", "empty") &&
         !field_exists(row, "endpoint"))
-        add(advice->warnings, "%s cannot be asked from here%s%s. Add its address to --endpoints.",
-            name, failure != NULL ? ": " : "", field_text(failure, "error"));
+        advice_add(advice->warnings,
+                   "%s cannot be asked from here%s%s. Add its address to --endpoints.", name,
+                   failure != NULL ? ": " : "", field_text(failure, "error"));
 }
 
 /* Without a leader, the nodes may not have compared their digests. */
@@ -484,8 +344,8 @@ static void compare_digests(struct advice *advice, const json_t *node, size_t in
         if (field_is(other, "content", "ok") &&
             field_u64(other, "applied_index") == field_u64(node, "applied_index") &&
             !field_is(other, "digest", field_text(node, "digest"))) {
-            add(advice->warnings, "The digests of %s and %s differ at the same index.",
-                field_text(other, "name"), name);
+            advice_add(advice->warnings, "The digests of %s and %s differ at the same index.",
+                       field_text(other, "name"), name);
             break;
         }
     }
@@ -510,13 +370,14 @@ static void warn_of_endpoints(struct advice *advice)
             continue;
         if (!contains(advice->nodes, node) ||
             field_find_named(advice->rows, field_text(node, "name")) == NULL)
-            add(advice->warnings, "%s is the node %s, which is not a member of this cluster.",
-                field_text(node, "endpoint"), field_text(node, "name"));
+            advice_add(advice->warnings,
+                       "%s is the node %s, which is not a member of this cluster.",
+                       field_text(node, "endpoint"), field_text(node, "name"));
     }
     FOR_EACH_JSON (failure, failures) {
         if (!field_exists(failure, "name"))
-            add(advice->warnings, "%s: %s.", field_text(failure, "endpoint"),
-                field_text(failure, "error"));
+            advice_add(advice->warnings, "%s: %s.", field_text(failure, "endpoint"),
+                       field_text(failure, "error"));
     }
 }
 
@@ -532,7 +393,7 @@ void report_advise(json_t *report, const json_t *survey, const json_t *nodes)
     /* This comes before any step that gives up the data of those nodes. */
     advise_on_refusals(&advice);
     if (!field_exists(report, "leader"))
-        advise_without_leader(&advice);
+        advice_add_without_leader(&advice);
     advise_on_restores(&advice);
     advise_by_state(&advice);
     FOR_EACH_JSON (row, advice.rows) {

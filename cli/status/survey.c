@@ -130,9 +130,11 @@ static void finish_probe(struct survey *survey, struct probe *probe)
     const struct verdict *verdict = &probe->call.verdict;
 
     if (probe->question == ASK_NODE && verdict->exit != CTL_OK) {
-        json_t *failure = json_pack("{s:s,s:s*,s:b,s:b,s:i}", "endpoint", probe->endpoint.url,
-                                    "name", probe->member, "is_silent", verdict->is_silent,
-                                    "is_refusal", verdict->code[0] != '\0', "exit", verdict->exit);
+        bool is_unasked = call_failed_with(&probe->call, CLEAR_TEXT);
+        json_t *failure =
+            json_pack("{s:s,s:s*,s:b,s:b,s:b,s:i}", "endpoint", probe->endpoint.url, "name",
+                      probe->member, "is_silent", verdict->is_silent, "is_unasked", is_unasked,
+                      "is_refusal", verdict->code[0] != '\0' && !is_unasked, "exit", verdict->exit);
 
         json_object_set_new(failure, "is_foreign",
                             json_boolean(call_failed_with(&probe->call, WRONG_CLUSTER)));

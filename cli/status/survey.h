@@ -6,8 +6,9 @@
  *   cluster    the answer to GET /cluster, if one came
  *   listed     an object whose names are the client's endpoints
  *   joining    the nodes that ask to join
- *   failures   {endpoint, error, is_silent, is_refusal, is_foreign} for each address that gave no
- *              such answer, and "name" if it is a member's.  A refusal shows that dkvd runs there.
+ *   failures   {endpoint, error, is_silent, is_unasked, is_refusal, is_foreign} for each address
+ *              that gave no such answer, and "name" if it is a member's.  An address is unasked if
+ *              the token may not go there.  A refusal shows that dkvd runs there.
  *              A foreign node has another cluster.name than the client accepts.
  *
  * For a report, the caller may add "commands", which has the command lines of "members add" and
