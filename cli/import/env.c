@@ -315,6 +315,7 @@ static bool take_separator(struct env *env)
     bool has_space = skip_spaces(env);
 
     if (peek(env) == '=') {
+        env->reader->has_equals_sign = true;
         env->at++;
         return true;
     }

@@ -7,12 +7,18 @@
 #include "cli/import/reader.h"
 #include "cli/import/records.h"
 
+struct import_operand {
+    const char *name;
+    uint64_t end;      /* the number of records up to its end */
+    bool may_be_reply; /* A server's error could have been read as its keys. */
+};
+
 /* Zero it, and set the first field. */
 struct import_input {
     bool takes_directory;
 
-    struct records records;    /* of all operands in order; with --dry-run, without a spool */
-    ARRAY(uint64_t) ends;      /* for each operand, the number of records up to its end */
+    struct records records; /* of all operands in order; with --dry-run, without a spool */
+    ARRAY(struct import_operand) operands;
     enum import_format format; /* of the last operand */
     struct dkv_slice prefix;   /* of --prefix, or empty */
     /* Both have whole keys, with the prefix. */

@@ -190,6 +190,7 @@ static bool read_key(struct properties *p)
         !allow_java_rule(p, "\"export\" would be the key"))
         return false;
     p->separator = peek(p);
+    p->reader->has_equals_sign |= peek(p) == '=';
     p->has_separator |= is_separator(peek(p));
     p->at += is_separator(peek(p));
     skip_spaces(p);

@@ -52,9 +52,10 @@ struct import_reader {
 
     struct source source;
     uint64_t count;
-    uint64_t leased;    /* records that were left out */
-    bool is_guessed;    /* no format was given */
-    const char *advice; /* names the flag for another format that the file may have, or is NULL */
+    uint64_t leased;      /* records that were left out */
+    bool has_equals_sign; /* A name of a .env or .properties file is followed by one. */
+    bool is_guessed;      /* no format was given */
+    const char *advice;   /* names the flag for another format that the file may have, or is NULL */
     char warnings[IMPORT_LOSS_COUNT][IMPORT_WARNING_SIZE]; /* the first of each kind, or empty */
 };
 

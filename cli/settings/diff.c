@@ -1,8 +1,5 @@
 #include "cli/settings/diff.h"
 
-#include <stdlib.h>
-
-#include "base/mem.h"
 #include "cli/files/stream.h"
 #include "cli/plan/exclusions.h"
 #include "cli/plan/key_cursor.h"
@@ -18,6 +15,11 @@ struct comparison {
     struct progress progress;
     uint64_t compared;
 };
+
+static bool is_guarded(const struct ctl *ctl)
+{
+    return ctl->args.has[FLAG_PRUNE] && !ctl->args.has[FLAG_REPLACE_ALL];
+}
 
 /* --- the list --- */
 
@@ -103,6 +105,8 @@ static int prune_key(struct comparison *c)
     exit = refuse_doubled_prefix(c, key);
     if (exit != CTL_OK)
         return exit;
+    if (is_guarded(c->ctl))
+        prune_guard_note_delete(&c->diff->guard, slice_of_buf(&c->present.value));
     return add_step(c, (struct plan_step){.action = PLAN_DELETE, .key = key}, 0);
 }
 
@@ -128,6 +132,8 @@ static int add_put(struct comparison *c, enum plan_action action, const struct w
     int exit = wanted_read(&c->diff->wanted, wanted, &c->record);
 
     step.value = slice_of_buf(&c->record.value);
+    if (action == PLAN_CREATE && is_guarded(c->ctl))
+        prune_guard_note_create(&c->diff->guard, wanted->number, step.value);
     return exit == CTL_OK ? add_step(c, step, c->record.line) : exit;
 }
 
@@ -158,15 +164,6 @@ static int compare_values(struct comparison *c, const struct wanted_key *wanted)
     return CTL_OK;
 }
 
-static void note_known(struct diff *diff, const struct wanted_key *wanted)
-{
-    size_t operand = 0;
-
-    while (wanted->number >= diff->input.ends.at[operand])
-        operand++;
-    diff->is_known[operand] = true;
-}
-
 static int compare_key(struct comparison *c, size_t index)
 {
     const struct wanted_key *wanted = &c->diff->wanted.keys[index];
@@ -179,7 +176,7 @@ static int compare_key(struct comparison *c, size_t index)
     progress_update(&c->progress, ++c->compared);
     exists = !c->present.is_over && kv_key_compare(slice_of_buf(&c->present.key), wanted->key) == 0;
     if (exists)
-        note_known(c->diff, wanted);
+        prune_guard_note_existing(&c->diff->guard, wanted->number);
     if (wanted_is_overridden(&c->diff->wanted, index))
         return CTL_OK;
     if (!exists)
@@ -195,6 +192,7 @@ static int compare(struct ctl *ctl, struct diff *diff)
     struct comparison c = {.ctl = ctl, .diff = diff};
     int exit;
 
+    prune_guard_init(&diff->guard, &diff->input);
     c.present = key_cursor_of_prefix(ctl, diff->plan.prefix, 0);
     c.present.excluded = &diff->input.excluded;
     grid_init(&c.grid, ctl->args.has[FLAG_SHOW_VALUES] ? with_values : titles,
@@ -234,8 +232,7 @@ int diff_make(struct ctl *ctl, struct diff *diff_out)
     const char *prefix = ctl->args.text[FLAG_ADD_PREFIX];
     int exit;
 
-    *diff_out = (struct diff){.input = {.takes_directory = true},
-                              .is_known = xcalloc(ctl->args.count, sizeof(bool))};
+    *diff_out = (struct diff){.input = {.takes_directory = true}};
     if (ctl->args.has[FLAG_PRUNE] && (prefix == NULL || !key_is_folder(slice_of(prefix))))
         return say_error(CTL_USAGE,
                          "--prune needs a --prefix that ends with /, and deletes only below it");
@@ -249,28 +246,17 @@ int diff_make(struct ctl *ctl, struct diff *diff_out)
     return exit == CTL_OK ? plan_rewind(&diff_out->plan) : exit;
 }
 
-int diff_check_prune(const struct ctl *ctl, const struct diff *diff)
+int diff_check_prune(const struct ctl *ctl, struct diff *diff)
 {
-    const uint64_t *ends = diff->input.ends.at;
-
     /* A wrong file of overrides deletes nothing, but lets the keys fall back to an earlier input. */
-    if (!ctl->args.has[FLAG_PRUNE] ||
-        diff->plan.counts[PLAN_DELETE] + diff->plan.counts[PLAN_CHANGE] == 0)
+    if (!is_guarded(ctl) || diff->plan.counts[PLAN_DELETE] + diff->plan.counts[PLAN_CHANGE] == 0)
         return CTL_OK;
-    for (size_t i = 0; i < ctl->args.count && !ctl->args.has[FLAG_REPLACE_ALL]; i++) {
-        if (ends[i] > (i > 0 ? ends[i - 1] : 0) && !diff->is_known[i])
-            return say_error(
-                CTL_FAILED,
-                "no key of %s exists below the prefix, so it may be a wrong file or a "
-                "server's error; if it is right, add --replace-all\nNothing was written.",
-                input_name(ctl->args.operands[i]));
-    }
-    return CTL_OK;
+    return prune_guard_check(&diff->guard);
 }
 
 void diff_fini(struct diff *diff)
 {
-    free(diff->is_known);
+    prune_guard_fini(&diff->guard);
     plan_fini(&diff->plan);
     records_fini(&diff->changed);
     wanted_fini(&diff->wanted);

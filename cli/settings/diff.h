@@ -4,6 +4,7 @@
 
 #include "cli/import/input.h"
 #include "cli/plan/plan.h"
+#include "cli/settings/prune_guard.h"
 #include "cli/settings/wanted.h"
 
 struct diff {
@@ -14,7 +15,7 @@ struct diff {
     uint64_t leased_changes;   /* keys of the plan that have a lease now */
     uint64_t leased_spared;    /* keys that need no write, or that --prune leaves, with a lease */
     uint64_t mentioned_spared; /* keys that it leaves because the input names them */
-    bool *is_known;            /* for each operand, whether the cluster has one of its keys */
+    struct prune_guard guard;
 
     struct import_input input;
     struct wanted wanted;
@@ -23,8 +24,8 @@ struct diff {
 /* Prints what differs.  Returns the exit code, and has said why it failed.  Call diff_fini in any
  * case. */
 int diff_make(struct ctl *ctl, struct diff *diff_out);
-/* Refuses a plan of --prune that probably comes from a wrong file. */
-int diff_check_prune(const struct ctl *ctl, const struct diff *diff);
+/* Refuses a plan of --prune that may come from a wrong file or a server's error. */
+int diff_check_prune(const struct ctl *ctl, struct diff *diff);
 void diff_fini(struct diff *diff);
 
 #endif

@@ -296,6 +296,54 @@ def test_a_wrong_file_prunes_nothing(node):
     apply(node, "fetched/", "Z=1", "--prune", "--replace-all", says="1 to delete")
 
 
+def apply_files(node, prefix, files, *flags, **options):
+    root = folder({name: text.encode() for name, text in files.items()})
+    inputs = dict.fromkeys(root / name.split("/")[0] for name in files)
+    return ctl(node, "apply", "--prune", "--prefix", prefix, *flags, *inputs, **options)
+
+
+def test_prune_takes_new_files_and_renames(node):
+    base, changed = {"base.env": "HOST=a\nWORKERS=4"}, {"base.env": "HOST=a\nWORKERS=8"}
+    for number, (before, after) in enumerate([
+            (base, changed | {"mail.env": "NEW=1"}), (base, changed | {"mail.properties": "NEW=1"}),
+            (base, changed | {"mail.csv": "key,value\nNEW,1"}), (base, changed | {"files/NEW": "1"}),
+            (base | {"prod.env": "OLD=1"}, base | {"prod.env": "NEW=2"}),
+            (base | {"prod.json": '{"OLD": true}'}, changed | {"prod.json": '{"NEW": true}'}),
+            (base | {"prod.json": '{"OLD": "Sale"}'}, base | {"prod.json": '{"NEW": "Sale", "MORE": 1}'}),
+            ({"a.json": '{"A": "x", "B": "y", "C": "z"}'}, {"a.json": '{"NEW": "x", "D": "y", "E": "other"}'}),
+            ({"nginx/OLD": "server {}"}, {"nginx/NEW": "server {}", "nginx/MORE": "gzip on;"})]):
+        prefix = f"commit{number}/"
+        apply_files(node, prefix, before)
+        apply_files(node, prefix, after, says="Applied")
+        assert node.get(prefix + "NEW") and prefix.encode() + b"OLD" not in values(node, prefix)
+    apply(node, "piped/", "OLD=1", "--prune")
+    apply(node, "piped/", "NEW=1", "--prune", says="1 to delete")
+
+
+def test_an_error_of_a_gateway_replaces_nothing(node):
+    base = {"base.env": "HOST=a\nWORKERS=4"}
+    overrides = {"HOST": "b", "DEBUG": False, "LOG": "error", "DELAY": 502, "BANNER": "Bad Gateway", "X": "x", "Y": "y"}
+    errors = [('{"message": "Bad Gateway"}', []), ('{"status": "error", "text": "no upstream"}', []),
+              ('{"ok": false, "status": 502, "text": "no upstream"}', []), ('{"error": "Bad Gateway"}', []),
+              ('{"code": 502, "message": "down"}', ["--format=json"]), ("<html><h1>502 Bad Gateway</h1></html>", []),
+              ("502: Bad Gateway", ["--format=env"]), ("upstream connect error", ["--format=properties"])]
+    apply_files(node, "gateway/", base | {"prod.json": json.dumps(overrides)})
+    before = items(node)
+    for text, flags in errors:
+        for others in {}, {"good": '{"HOST": "a"}'} if "--format=json" in flags else base:
+            apply_files(node, "gateway/", others | {"prod": text}, *flags, code=1)
+            for stream in "-", "/dev/stdin":
+                apply_files(node, "gateway/", others, *flags, stream, stdin=text, code=1)
+    apply_files(node, "gateway/", base | {"prod.properties": "Error: Forbidden"}, code=1, says="a server's error")
+    apply_files(node, "gateway/", {"a.env": "TEXT=x", "files/b": "1"}, code=1, says="another prefix")
+    equal(items(node), before)
+    # The only deleted value reappears in the error, by chance.
+    for number, value in enumerate([False, "error", 502, ""]):
+        apply_files(node, f"chance{number}/", base | {"prod.json": json.dumps({"ONLY": value})})
+        apply_files(node, f"chance{number}/", base | {"prod.json": json.dumps({"status": value, "text": "down"})},
+                    code=1, says="a server's error")
+
+
 def test_an_export_with_its_prefix_prunes_nothing(node):
     node.put("doubled/A", "1")
     exported = ctl(node, "export", "doubled/").stdout
@@ -550,7 +598,8 @@ def check_random_apply(node, rng):
     deletes = any(start + key not in given and "lease" not in before[start + key] for key in existing)
     changes = any(field(before[start + key], "value") != given[start + key] for key in existing if start + key in given)
     is_suspect = (deletes or changes) and any(keys and not keys & existing for keys in own_keys)
-    if is_suspect:
+    # With a delete, the run may be a rename, because the values are few.
+    if changes and not deletes and b"last" not in existing:
         ctl(node, "apply", *operands, stdin="last=1", code=1, says="--replace-all")
     if deletes or changes:
         ctl(node, "apply", *operands, "--replace-all", "--exclude=absent", stdin="last=1", code=2, says="no key")
