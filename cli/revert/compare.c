@@ -69,6 +69,8 @@ static int add_step(struct planner *p, const struct difference *d)
 static int skip(struct planner *p, const struct difference *d, const char *why)
 {
     p->revert->plan.counts[PLAN_SKIP]++;
+    p->revert->held +=
+        d->present.lock == LOCK_YES || (d->past.revision == 0 && d->present.lease[0] != '\0');
     show(p, PLAN_SKIP, d->key, why);
     return CTL_OK;
 }

@@ -8,6 +8,7 @@ struct revert {
     struct plan plan;
     uint64_t past, present; /* the revisions that are compared */
     uint64_t conflicts;     /* skipped keys that another writer has changed */
+    uint64_t held;          /* skipped keys that are held locks, or new keys with a lease */
     uint64_t leased;        /* skipped keys that --leased would revert */
 };
 

@@ -354,6 +354,42 @@ def test_an_export_with_its_prefix_prunes_nothing(node):
     equal(values(node, "doubled/"), {b"doubled/A": b"1"})
 
 
+def test_prune_takes_the_whole_keys_of_an_export(node):
+    apply(node, "whole/", records([(b"A", b"\xff"), (b"B", b"1"), (b"secrets/db", b"exported")]))
+    exported = ctl(node, "export", "whole/").stdout
+    for name in "A", "stray", "secrets/db":
+        node.put("whole/" + name, "later")
+    apply(node, "whole/", exported, "--prune", "--exclude", "whole/secrets/", code=2, says="matches no key")
+    apply(node, "whole/", exported, "--prune", "--exclude", "secrets/", says="1 to change, 1 to delete")
+    equal(values(node, "whole/"), {b"whole/A": b"\xff", b"whole/B": b"1", b"whole/secrets/db": b"later"})
+    apply(node, "whole/", "key,value\nwhole/x,1\nwhole/y,2\nB,1\nwhole/z,3", "--prune")
+    equal(list(values(node, "whole/")), [b"whole/B", b"whole/whole/x", b"whole/whole/y", b"whole/whole/z"])
+
+
+def test_a_nightly_refresh_keeps_its_lock(node):
+    def run_locked(script):
+        variables = dkvctl.environment(node.cluster.token) | dict(
+            PATH=f"{BUILDDIR}:{os.environ['PATH']}", DKVCTL_YES="1", DKVCTL_ENDPOINTS=node.url)
+        result = subprocess.run(["dkvctl", "lock", "staging/job", "--", "sh", "-ec", script], env=variables,
+                                capture_output=True, text=True)
+        equal(result.returncode, 0, result.stderr)
+        return result.stdout.strip()
+
+    apply(node, "live/", "A=1\nB=1")
+    equal(node.ask("POST", "/lock/live/job?ttl=1h", "theirs").status, 200)
+    copy = "dkvctl export --format json {0} live/ | dkvctl {1} {0} --prefix staging/ -"
+    start = json.loads(run_locked(copy.format("", "apply --prune") + " >&2; dkvctl put -ojson other 1"))["revision"]
+    saved = folder({"saved": ctl(node, "export", "staging/").stdout.encode()}) / "saved"
+    node.put("staging/session", "1", "?ttl=1h")
+    copies = [copy.format(flag, command) for flag in ("", "--leased") for command in ("apply --prune", "import")]
+    for script in (*copies, f"dkvctl apply --prune --prefix staging/ - <{saved}",
+                   f"dkvctl revert --prefix staging/ --revision {start}"):
+        node.put("staging/A", "tested")
+        for _ in "a night after tests", "a night without":
+            run_locked(script)
+            equal(values(node, "staging/"), {b"staging/" + name: b"1" for name in (b"A", b"B", b"session")})
+
+
 def test_settings_may_begin_with_the_name_of_their_prefix(node):
     node.put("shop/old", "1")
     for value in "ab":

@@ -204,6 +204,15 @@ class Reader:
                                            (commands("Apply the settings"), "prod.env", "/dev/null", 1)):
             self.changes_nothing(script.replace(right, wrong), code)
 
+    def staging_is_refreshed_every_night(self):
+        job = block("Refresh staging every night", "sh")
+        for _ in range(2):
+            self.shell(job)
+            equal(self.shell("dkvctl list staging/"), "staging/shop/BANNER staging/shop/DB_HOST staging/shop/WORKERS")
+            self.shell("dkvctl put staging/shop/LEFT 1")
+        self.shell(job.replace("prod/", "prdo/"), 1)
+        equal(self.shell("dkvctl get staging/shop/LEFT"), "1")
+
 
 def stop_hosts():
     for name in "watch.pid", "shop.pid":
@@ -218,7 +227,8 @@ def main():
                                     Reader.a_job_deletes_no_password_and_empties_no_prefix],
              "Undo it": [Reader.a_bad_value_stops_only_one_host],
              "Give nginx a directory": [Reader.nginx_outlasts_a_typo],
-             "Copy or promote an environment": [Reader.the_other_mistakes_change_nothing]}
+             "Copy or promote an environment": [Reader.the_other_mistakes_change_nothing],
+             "Refresh staging every night": [Reader.staging_is_refreshed_every_night]}
     assert STARTS.keys() | after.keys() < SECTIONS.keys()
     equal(sum(bool(commands(title)) for title in SECTIONS), PAGE.count("```console"))
     tap = Tap()
