@@ -18,6 +18,9 @@
 #include "plugin/archive.h"
 #include "setup/files.h"
 
+/* No object has this prefix, so its listing is cheap. */
+#define UNUSED_PREFIX "none/"
+
 _Static_assert((int)ARCHIVE_OBJECT_MAX <= (int)ENVELOPE_CONTENT_MAX, "every object fits");
 
 /* An instance of a plugin takes one call at a time, so each object that is read ahead has its own.
@@ -67,16 +70,16 @@ struct archive_fingerprints bucket_get_fingerprints(struct archive_store *store)
     return fingerprints;
 }
 
+/* Whatever is wrong with the key file says nothing about an object, and may pass. */
 static int read_keys(struct bucket *b, struct envelope_keys *keys_out, struct dkv_error *err)
 {
     const char *path = b->settings->key_file;
-    int status;
 
     *keys_out = (struct envelope_keys){.encrypts = b->settings->encrypt};
-    status = path[0] == '\0' ? DKV_OK : key_file_read(path, keys_out, err);
-    if (status == DKV_OK)
-        note_fingerprints(b, keys_out);
-    return status;
+    if (path[0] != '\0' && key_file_read(path, keys_out, err) != DKV_OK)
+        return err->status = DKV_EUNAVAIL;
+    note_fingerprints(b, keys_out);
+    return DKV_OK;
 }
 
 static struct io_call call_for(enum io_verb verb, const char *name)
@@ -151,10 +154,8 @@ static int finish_get(struct bucket *b, struct io_thread *thread, const char *na
     return status;
 }
 
-static int get_object(struct archive_store *store, const char *name, struct buf *to,
-                      struct dkv_error *err)
+static int fetch(struct bucket *b, const char *name, struct buf *to, struct dkv_error *err)
 {
-    struct bucket *b = bucket_of(store);
     struct io_call call = call_for(IO_GET, name);
     size_t i = find_name(&b->ahead, name);
     struct dkv_error ignored;
@@ -185,8 +186,7 @@ static bool has_content(struct bucket *b, const char *name, struct dkv_slice dat
 {
     struct dkv_error ignored;
     struct buf found = {0};
-    bool is_equal = get_object(&b->store, name, &found, &ignored) == DKV_OK &&
-                    found.len == data.len &&
+    bool is_equal = fetch(b, name, &found, &ignored) == DKV_OK && found.len == data.len &&
                     (data.len == 0 || memcmp(found.data, data.data, data.len) == 0);
 
     buf_fini(&found);
@@ -225,6 +225,29 @@ static int list_objects(struct archive_store *store, const char *prefix, const c
     call.each = each;
     call.ctx = ctx;
     return run_call(bucket_of(store), &call, err);
+}
+
+static void ignore_name(void *ctx, const char *name, uint64_t bytes)
+{
+    (void)ctx;
+    (void)name;
+    (void)bytes;
+}
+
+/* A refusal counts as damage of the object, and credentials that are half written get one too.  So it
+ * stands only if the store serves a listing, and then refuses the object again. */
+static int get_object(struct archive_store *store, const char *name, struct buf *to,
+                      struct dkv_error *err)
+{
+    int status = fetch(bucket_of(store), name, to, err);
+    struct dkv_error ignored = {0};
+
+    if (status != DKV_EPERM && status != DKV_EIO)
+        return status;
+    if (list_objects(store, UNUSED_PREFIX, "", ignore_name, NULL, &ignored) != DKV_OK)
+        return err->status = DKV_EUNAVAIL;
+    *err = (struct dkv_error){0};
+    return fetch(bucket_of(store), name, to, err);
 }
 
 static int remove_object(struct archive_store *store, const char *name, struct dkv_error *err)

@@ -166,7 +166,7 @@ static int find_secrets(const struct envelope_keys *keys, const struct header *h
                              "key: the object is encrypted, and archive.key_file is not set");
     for (size_t i = 0; i < keys->count; i++) {
         if (!derive(keys->items[i], h, secrets_out))
-            return dkv_error_set(err, DKV_EIO, "libcrypto cannot derive a key with HKDF");
+            return dkv_error_set(err, DKV_EUNAVAIL, "libcrypto cannot derive a key with HKDF");
         if (CRYPTO_memcmp(secrets_out->key_check, h->key_check, KEY_CHECK_BYTES) == 0)
             return DKV_OK;
     }

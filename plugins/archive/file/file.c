@@ -43,6 +43,8 @@ static int status_of(const struct file_archive *a, int error, struct dkv_error *
         status = DKV_ENOSPC;
     else if (error == EACCES || error == EPERM || error == EROFS || error == EEXIST)
         status = DKV_EPERM;
+    else if (error == EMFILE || error == ENFILE || error == ENOMEM)
+        status = DKV_EUNAVAIL;
     if (error == EACCES || error == EROFS)
         return error_set(err, status, "directory: %s: %s", a->path,
                          denied_explain(a->path, R_OK | W_OK | X_OK, error).text);

@@ -13,6 +13,8 @@ int diagnose_response(const struct http_response *response, const struct locatio
 int diagnose_provider(const struct http_response *response, const struct provider *provider,
                       bool *is_transient_out, struct dkv_error *err);
 
+/* Whether S3 has answered, and does not blame the credentials or the clock for its refusal. */
+bool diagnose_may_be_about_object(const struct http_response *response);
 /* Whether S3 refuses the region of the request, and names either this one or none. */
 bool diagnose_may_be_in_region(const struct http_response *response, const char *region);
 

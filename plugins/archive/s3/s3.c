@@ -70,6 +70,9 @@ static int s3_get(struct dkv_archive *archive, const char *name, dkv_archive_dat
 
     if (status == DKV_OK)
         (void)data(ctx, (struct dkv_slice){response.body, response.len});
+    /* The daemon would give the object up, although other credentials may come in a moment. */
+    if (status == DKV_EPERM && !diagnose_may_be_about_object(&response))
+        status = err->status = DKV_EUNAVAIL;
     http_response_fini(&response);
     return status;
 }

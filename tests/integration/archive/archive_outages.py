@@ -11,8 +11,8 @@ import threading
 import time
 from pathlib import Path
 
-from buckets import (KEY, OTHER_KEY, Archive, Proxy, Request, Server, assert_no_secret, credentials, dkvctl, expect,
-                     flush, new_directory, new_file, refusal, replace_file, run)
+from buckets import (KEY, OTHER_KEY, SECRET, Archive, Proxy, Request, Server, assert_no_secret, credentials, dkvctl,
+                     expect, flush, new_directory, new_file, refusal, replace_file, run)
 from nodes import Cluster, Tap, equal, tests_of, wait_for
 
 DEGRADED, DATA, DAMAGE, CONFIG, PERMISSION = 5, 65, 70, 78, 77
@@ -138,6 +138,41 @@ def test_new_credentials_and_keys_need_no_restart(server):
     for key in KEY, OTHER_KEY:
         expect(archive.dkvd("--archive-check", key_file=new_file(key)), DAMAGE, "key: no key")
     check_restores(archive, "key", b"new")
+
+
+def test_a_passing_fault_of_key_or_credentials_leaves_no_gap(server):
+    def spoil_in_a_check(request):
+        """The listings of a check have succeeded when it gets its first object."""
+        if request.command == "GET" and "/base/" in request.path and "list-type" not in request.path:
+            proxy.fault = Request.forward
+            spoil()
+
+    def is_flushed():
+        return node.ask("POST", "/archive/flush?wait=10m").status == 200
+
+    def refuse_all():
+        proxy.fault = lambda _: refusal(403, "AccessDenied")
+
+    proxy = Proxy(server)
+    archive = Archive(proxy)
+    key, secret, revisions = archive["key_file"], archive["credentials_file"], []
+    with one_node(archive) as cluster:
+        node = cluster.nodes[0]
+        flush(node)
+        for spoil in (lambda: key.chmod(0o644), key.unlink, lambda: replace_file(key, KEY[:40]),
+                      lambda: replace_file(key, OTHER_KEY), lambda: secret.chmod(0o644), secret.unlink,
+                      lambda: replace_file(secret, credentials(secret=SECRET[:6])), refuse_all):
+            proxy.fault = spoil_in_a_check
+            wait_for(lambda: not is_flushed(), "a failed check")
+            revisions.append(expect(dkvctl(node, "put", "-o", "raw", "key", "first"), 0).strip())
+            node.put("key", "second")
+            proxy.fault = Request.forward
+            replace_file(key, KEY)
+            replace_file(secret, credentials())
+            wait_for(is_flushed, "the next upload")
+            equal(metric(node, "gaps_total"), 0, f"after fault {len(revisions)}")
+    for revision in revisions:
+        expect(archive.dkvd("--archive-extract", new_directory() / "backup", "--revision", revision), 0)
 
 
 def test_lost_answers_in_a_bucket_that_refuses_overwrites(server):

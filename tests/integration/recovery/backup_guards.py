@@ -286,6 +286,38 @@ def test_an_archive_does_not_begin_anew_by_itself():
     expect(archive.dkvd("--archive-extract", new_directory() / "backup"), 0, ", 1 keys")
 
 
+def test_an_archive_starts_over_on_a_new_volume_as_advised():
+    point = new_directory()
+    archive = Archive(url=f"file://{point}/dkv", interval="100ms")
+    with Cluster(1, conf=archive.conf(restore="no")) as cluster:
+        node = cluster.nodes[0]
+        for is_first in True, False:
+            with new_volume(point):
+                node.put("key", "value")
+                wait_for(lambda: b"mount or create it" in node.ask("GET", "/node").body)
+                (point / "dkv").mkdir()
+                if not is_first:
+                    wait_for(lambda: b"dkvctl archive takeover" in node.ask("GET", "/node").body)
+                    expect(dkvctl(node, "archive", "takeover", "--yes"), 0)
+                flush(node)
+                expect(archive.dkvd("--archive-extract", new_directory() / "backup"), 0, ", 1 keys")
+
+
+def test_an_exposed_key_leaves_no_gap_in_the_archive():
+    archive = Archive(interval="100ms")
+    with Cluster(1, conf=archive.conf()) as cluster:
+        node = cluster.nodes[0]
+        flush(node)
+        archive["key_file"].chmod(0o644)
+        revision = expect(dkvctl(node, "put", "-o", "raw", "key", "first"), 0).strip()
+        wait_for(lambda: node.ask("GET", "/node").json()["archive"]["recoverable"] is False, "the failed check")
+        node.put("key", "second")
+        archive["key_file"].chmod(0o600)
+        flush(node)
+        assert "event=archive.gap" not in log_of(node)
+    expect(archive.dkvd("--archive-extract", new_directory() / "backup", "--revision", revision), 0)
+
+
 def test_no_archive_begins_in_a_mount_point():
     archive = Archive()
     subprocess.run(["mount", "-t", "tmpfs", "none", archive.directory], check=True)
