@@ -309,9 +309,10 @@ const struct command commands[] = {
      .name = "snapshot save", .operands = "FILE", .run = run_snapshot_save,
      .flags = FLAGS(FLAG_STALE, FLAG_OVERWRITE),
      .summary = "Save a backup of the running cluster",
-     .details = "It replaces only a backup of the same cluster, and only when the new one is "
-                "verified and on disk. With - it writes to standard output, and the exit code "
-                "says whether the backup is complete.",
+     .details = "It replaces an earlier backup only when the new one is verified and on disk. It "
+                "keeps another cluster's backup as FILE.kept-N, and fails once seven are kept. "
+                "With - it writes to standard output, and the exit code says whether the backup "
+                "is complete.",
      .example = "dkvctl snapshot save /var/backups/dkv.snap"},
     {.name = "snapshot list", .operands = "", .run = run_snapshot_list,
      .summary = "List the backups that the members have saved",
@@ -330,8 +331,10 @@ const struct command commands[] = {
      .flags = FLAGS(FLAG_WITH_TOKENS, FLAG_WITHOUT_TOKENS, FLAG_END_LOCKS),
      .summary = "Replace all keys and leases with those of a backup",
      .details = "The cluster keeps running, and keeps its members, tokens and users. It "
-                "refuses while a lock is held. The leader first saves the data that is replaced. "
-                "With - it reads standard input, and needs --yes."},
+                "keeps the lock that it runs under, and refuses while any other is held. The "
+                "leader first saves the data that is replaced. With - it reads standard input, "
+                "and needs --yes.",
+     .example = "dkvctl lock refresh -- dkvctl snapshot restore --yes prod.backup"},
     {.name = "snapshot from-etcd", .operands = "FILE|URL FILE", .run = run_snapshot_from_etcd,
      .is_offline = true,
      .flags = FLAGS(FLAG_KEY_MAX, FLAG_VALUE_MAX, FLAG_SKIP_UNSUPPORTED, FLAG_OVERWRITE),

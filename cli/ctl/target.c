@@ -207,6 +207,17 @@ int target_check_lock(struct ctl *ctl)
     return exit;
 }
 
+bool target_may_have_lock(struct ctl *ctl)
+{
+    const char *identity = getenv(LOCK_IDENTITY);
+
+    if (identity == NULL)
+        return true;
+    client_try_identify_cluster(&ctl->client);
+    return ctl->client.cluster.identity[0] == '\0' ||
+           text_is(identity, ctl->client.cluster.identity);
+}
+
 int target_check_directory(const struct ctl *ctl)
 {
     const struct args *args = &ctl->args;

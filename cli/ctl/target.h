@@ -29,6 +29,8 @@ int target_check_directory(const struct ctl *ctl);
 /* Refuses to run under the lock of another cluster, unless a flag names the target.  It may ask a
  * node, so it follows the login. */
 int target_check_lock(struct ctl *ctl);
+/* False if this command runs under a lock that is known to be another cluster's.  It may ask too. */
+bool target_may_have_lock(struct ctl *ctl);
 /* Leaves in the environment what that needs in the command of a lock.  False with errno. */
 bool target_export_lock(const struct ctl *ctl);
 

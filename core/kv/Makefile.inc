@@ -26,6 +26,7 @@ libdkvcore_a_SOURCES += \
     core/kv/files/backup_write.c \
     core/kv/files/footprint.h plugins/common/space.h \
     core/kv/progress.h core/kv/rewrite.h core/kv/rewrite.c \
+    core/kv/files/kept_lock.h core/kv/files/kept_lock.c \
     core/kv/files/restore.h core/kv/files/restore.c \
     core/kv/files/salvage.h core/kv/files/salvage.c \
     core/kv/files/salvage_doubts.h core/kv/files/salvage_doubts.c \

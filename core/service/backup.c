@@ -1,7 +1,10 @@
 #include "service/backup.h"
 
+#include <stdio.h>
+
 #include "service/private.h"
 #include "service/auth/rights.h"
+#include "service/read/revisions.h"
 
 /* Clusters may share backup.dir, and the permission to back up one does not extend to another. */
 static enum needs needs_of(const struct request_backup *request, enum backup_step step)
@@ -141,6 +144,76 @@ void service_backup_abort(struct service_op *op, struct service_backup *backup,
     dkv_assert(backup->is_open);
     service__begin(op, done);
     ask(op, backup, BACKUP_ABORT);
+}
+
+/* --- the lock that a restore runs under --- */
+
+static void copy_record(struct buf *to, const struct kv_record *record)
+{
+    to->len = kv_record_encode(buf_reserve(to, kv_record_size(record)), record).len;
+}
+
+static void finish_lock(struct service_op *op, int status)
+{
+    struct service_backup *backup = op->compound;
+
+    if (status == DKV_ENOENT) {
+        (void)snprintf(backup->request.why, sizeof(backup->request.why),
+                       "the lock that this restore runs under is not held with the fencing token "
+                       "%llu; it was released, overwritten or expired",
+                       (unsigned long long)backup->fence);
+        status = BACKUP_EREFUSED;
+    }
+    /* A read that has timed out leaves no doubt about the restore. */
+    service__call_done(&backup->done, op, status == DKV_EUNCERTAIN ? DKV_EUNAVAIL : status);
+}
+
+static void on_lease_read(struct service_op *op, int status)
+{
+    struct service_backup *backup = op->compound;
+    struct kv_lease lease;
+
+    if (status == DKV_OK)
+        status = kv_lease_decode(op->key, op->record->value, &lease);
+    if (status == DKV_OK)
+        copy_record(&backup->request.lock.lease_record, op->record);
+    finish_lock(op, status);
+}
+
+static void on_lock_read(struct service_op *op, int status)
+{
+    struct service_backup *backup = op->compound;
+    const struct kv_record *record = op->record;
+
+    if (status == DKV_OK && (record->create_revision != backup->fence || record->lease == 0 ||
+                             kv_lock_verdict(op->key, record, 0) != KV_LOCK_YES))
+        status = DKV_ENOENT;
+    if (status != DKV_OK) {
+        finish_lock(op, status);
+        return;
+    }
+    copy_record(&backup->request.lock.record, record);
+    service_read_key(op, kv_lease_key(backup->lease_key, record->lease), 0, on_lease_read);
+}
+
+static void on_lock_readable(struct service_op *op, int status)
+{
+    const struct buf *key = &((const struct service_backup *)op->compound)->request.lock.key;
+
+    if (status == DKV_OK)
+        service_read_key(op, (struct dkv_slice){key->data, key->len}, 0, on_lock_read);
+    else
+        finish_lock(op, status);
+}
+
+void service_restore_keep_lock(struct service_op *op, struct service_backup *backup, uint64_t fence,
+                               service_done_fn *done)
+{
+    dkv_assert(backup->request.session == 0 && backup->request.lock.key.len > 0);
+    op->compound = backup;
+    backup->done = done;
+    backup->fence = fence;
+    service_await_readable(op, SERVICE_LINEARIZABLE, on_lock_readable);
 }
 
 /* --- the archive --- */

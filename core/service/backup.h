@@ -6,6 +6,7 @@
 #ifndef SERVICE_BACKUP_H
 #define SERVICE_BACKUP_H
 
+#include "kv/lease.h"
 #include "replica/request_backup.h"
 #include "service/barrier.h"
 
@@ -13,6 +14,9 @@
 struct service_backup {
     struct request_backup request;
     struct service_op *op;
+    service_done_fn *done; /* of service_restore_keep_lock, as are the next two */
+    uint64_t fence;
+    uint8_t lease_key[KV_LEASE_KEY_BYTES];
     int refusal; /* of the first piece, while its session is aborted */
     bool
         is_open; /* The replica has a session, which ends by an error, the last piece or an abort. */
@@ -34,6 +38,10 @@ void service_backup_list(struct service_op *op, struct service_backup *backup,
 void service_backup_read_file(struct service_op *op, struct service_backup *backup,
                               service_done_fn *done);
 
+/* Before the first piece: completes request.lock, of which the front end has set the key and later
+ * frees all.  BACKUP_EREFUSED, with request.why: that key is no lock with this fencing token. */
+void service_restore_keep_lock(struct service_op *op, struct service_backup *backup, uint64_t fence,
+                               service_done_fn *done);
 /* Takes the next piece of a file from request.data. The last one, which may be empty, ends when the
  * restore is done. */
 void service_restore_write(struct service_op *op, struct service_backup *backup, bool is_last,

@@ -10,6 +10,7 @@
 #include "kv/files/backup_format.h"
 #include "kv/files/backup_io.h"
 #include "kv/command.h"
+#include "kv/lease.h"
 #include "kv/files/restore.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -73,6 +74,45 @@ static void check_snapshot(struct fs *fs, const struct kv_backup_info *backup, b
     dkv_assert(status == DKV_OK && info.keys == backup->keys);
 }
 
+static void encode(struct buf *to, const struct kv_record *record)
+{
+    to->len = kv_record_encode(buf_reserve(to, kv_record_size(record)), record).len;
+}
+
+/* A valid file stays valid with a kept lock in it. */
+static void check_merger(const struct buf *bytes, const struct kv_backup_info *backup)
+{
+    struct kv_backup_reader *reader = kv_backup_reader_new(NULL, NULL);
+    struct kv_record record = {.changes = 1, .create_revision = 9, .revision = 9};
+    uint8_t lease[KV_LEASE_VALUE_BYTES_MAX];
+    struct kv_lock_merger *merger;
+    struct kv_kept_lock lock = {0};
+    struct kv_backup_info info;
+    struct dkv_error err = {0};
+    struct buf file = {0};
+    int status;
+
+    record.value = kv_lease_encode(lease, &(struct kv_lease){.ttl_ms = 1, .deadline_ms = 1});
+    encode(&lock.lease_record, &record);
+    record.lease = 1;
+    encode(&lock.record, &record);
+    buf_add_text(&lock.key, "a");
+    merger = kv_lock_merger_new(&lock);
+    buf_add(&file, bytes->data, bytes->len);
+    if (kv_lock_merger_rewrite(merger, &file, true, &err) == DKV_OK) {
+        status = kv_backup_read(reader, file.data, file.len, &err);
+        dkv_assert(status == DKV_OK);
+        status = kv_backup_finish(reader, &info, &err);
+        dkv_assert(status == DKV_OK && info.keys > 0 && info.keys <= backup->keys + 1);
+    } else {
+        dkv_assert(err.status == BACKUP_EREFUSED);
+    }
+    kv_lock_merger_free(&merger);
+    kv_kept_lock_fini(&lock);
+    kv_backup_reader_free(&reader);
+    buf_fini(&file);
+}
+
 static void check_file(const struct buf *bytes, bool takes_tokens)
 {
     struct fs *fs = fs_mem_new();
@@ -85,11 +125,13 @@ static void check_file(const struct buf *bytes, bool takes_tokens)
     (void)fs->ops->write(file, &(struct iovec){bytes->data, bytes->len}, 1, 0);
     (void)fs->ops->close(file);
     status = kv_backup_read_file(fs, "b", 0, NULL, NULL, NULL, &info, &err);
-    if (status == DKV_OK)
+    if (status == DKV_OK) {
         check_snapshot(fs, &info, takes_tokens);
-    else
+        check_merger(bytes, &info);
+    } else {
         dkv_assert(status >= KV_BACKUP_ENEWER && status <= KV_BACKUP_EFOREIGN &&
                    err.text[0] != '\0');
+    }
     dkv_assert(fs_mem_open_files(fs) == 0);
     fs->ops->free(fs);
 }

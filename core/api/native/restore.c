@@ -2,6 +2,8 @@
  * written. */
 #include "api/native/snapshot.h"
 
+#include "api/rest/params.h"
+
 enum { PIECE_BYTES = 1 << 20, PIECE_US = 10 * 1000 * 1000 };
 
 struct upload {
@@ -16,6 +18,7 @@ static void state_fini(void *state)
     struct upload *u = state;
 
     buf_fini(&u->backup.request.data);
+    kv_kept_lock_fini(&u->backup.request.lock);
 }
 
 static void on_aborted(struct service_op *op, int status)
@@ -134,7 +137,7 @@ static void on_abort(struct http_request *request, enum http_abort why)
 
 static bool take_options(struct call *call, struct request_backup *request)
 {
-    static const char *const parameters[] = {"tokens", "locks", NULL};
+    static const char *const parameters[] = {"tokens", "locks", "keep_lock", "fence", NULL};
     struct dkv_slice tokens = call_query(call, "tokens"), locks = call_query(call, "locks");
     bool takes_tokens = tokens.data != NULL && !http_query_is(tokens, "keep");
 
@@ -154,12 +157,42 @@ static bool take_options(struct call *call, struct request_backup *request)
     return true;
 }
 
+static bool take_lock(struct call *call, struct buf *key_out, uint64_t *fence_out)
+{
+    bool has_fence;
+
+    if (!params_take_number(call, "fence", fence_out, &has_fence))
+        return false;
+    if (call_query(call, "keep_lock").data == NULL && !has_fence)
+        return true;
+    if (call_query_decode(call, "keep_lock", KV_KEY_BYTES_MAX, key_out) && key_out->len > 0 &&
+        key_out->data[0] != '\0' && *fence_out != 0)
+        return true;
+    reply_problem(call, &problem_bad_query,
+                  "keep_lock takes the percent-encoded key of a lock, and fence its fencing token; "
+                  "give both or neither");
+    return false;
+}
+
+static void on_lock_found(struct service_op *op, int status)
+{
+    struct call *call = call_of(op);
+    const struct upload *u = call->state;
+
+    if (status == DKV_OK)
+        write_piece(call, false);
+    else
+        snapshot_reply_status(call, status, u->backup.request.why);
+}
+
 void snapshot_restore(struct call *call)
 {
     struct http_request *request = call->request;
     struct upload *u = call_new_state(call, sizeof(*u), state_fini);
+    uint64_t fence;
 
-    if (!take_options(call, &u->backup.request))
+    if (!take_options(call, &u->backup.request) ||
+        !take_lock(call, &u->backup.request.lock.key, &fence))
         return;
     if (http_request_field(request, HTTP_CONTENT_ENCODING).data != NULL) {
         reply_problem(call, &problem_encoding, "send the backup as it is");
@@ -169,6 +202,10 @@ void snapshot_restore(struct call *call)
     request->on_body = read_body;
     request->on_abort = on_abort;
     http_request_set_lengthy(request);
+    u->is_asking = true;
     /* An empty first piece brings most refusals before the client sends the body. */
-    write_piece(call, false);
+    if (fence == 0)
+        write_piece(call, false);
+    else
+        service_restore_keep_lock(&call->op, &u->backup, fence, on_lock_found);
 }

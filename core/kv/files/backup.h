@@ -83,6 +83,8 @@ bool kv_backup_may_have_padding(uint64_t file_bytes);
 /* Takes the next bytes, in pieces of any size. After an error the reader can only be freed. */
 int kv_backup_read(struct kv_backup_reader *reader, const void *data, size_t len,
                    struct dkv_error *err);
+/* Borrows what the head says.  The reader has passed it, as in a call of `each`. */
+const struct kv_backup_info *kv_backup_reader_head(const struct kv_backup_reader *reader);
 /* There are no more bytes. The file is good only if this returns DKV_OK. */
 int kv_backup_finish(struct kv_backup_reader *reader, struct kv_backup_info *info_out,
                      struct dkv_error *err);

@@ -372,6 +372,12 @@ int kv_backup_read(struct kv_backup_reader *reader, const void *data, size_t len
     return status;
 }
 
+const struct kv_backup_info *kv_backup_reader_head(const struct kv_backup_reader *reader)
+{
+    dkv_assert(reader->has_head);
+    return &reader->info;
+}
+
 int kv_backup_finish(struct kv_backup_reader *reader, struct kv_backup_info *info_out,
                      struct dkv_error *err)
 {

@@ -81,10 +81,13 @@ static int check_growth(struct backup_saver *s, uint64_t bytes, uint64_t more_by
 }
 
 /* Writes are stopped while the replaced content is saved, so no lock can be taken after this. */
-static int check_locks(struct backup_saver *s)
+static int check_locks(struct backup_saver *s, bool is_at_end)
 {
     const struct buf *lock = &s->source.export.lock;
 
+    if (is_at_end && s->kept.lease != 0 && !s->source.export.has_kept)
+        return dkv_error_set(&s->err, BACKUP_EREFUSED,
+                             "the lock that this restore runs under has ended meanwhile");
     /* Such a key may be a lock too, as the leader key of Patroni is. */
     if (lock->len == 0 && s->source.export.granted_lease != 0)
         return dkv_error_set(&s->err, BACKUP_EREFUSED,
@@ -107,12 +110,13 @@ static int write_pieces(struct backup_saver *s, struct fs_file *file)
     int status = DKV_OK, step = DKV_PENDING;
 
     s->source.export.finds_granted_lease = s->keeps_locks;
+    s->source.export.kept = s->kept;
     for (s->bytes = 0; status == DKV_OK && step == DKV_PENDING; s->bytes += piece.len) {
         buf_reset(&piece);
         step = kv_export_step(&s->source.export, s->source.pin.view, PIECE_BYTES, &piece, &s->err);
         if (step != DKV_OK && step != DKV_PENDING)
             break;
-        status = check_locks(s);
+        status = check_locks(s, step == DKV_OK);
         if (status == DKV_OK)
             status = check_growth(s, s->bytes, piece.len);
         if (status != DKV_OK) {

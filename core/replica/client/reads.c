@@ -110,6 +110,32 @@ static void release_read_requests(struct replica *r)
     }
 }
 
+/* A barrier that permits no read need not wait until the expired keys are deleted. */
+static void take_due_barriers(struct replica *r, bool is_held, struct list *due_out)
+{
+    if (!is_held) {
+        list_splice(due_out, &r->client->barriers_new);
+        return;
+    }
+    FOR_EACH (request_barrier, barrier, &r->client->barriers_new, head.link) {
+        if (barrier->only_confirms) {
+            list_remove(&barrier->head.link);
+            list_push(due_out, &barrier->head.link);
+        }
+    }
+}
+
+static bool has_due_barrier(struct replica *r, bool is_held)
+{
+    if (is_held && lease__kept(r) == 0)
+        return false;
+    FOR_EACH (request_barrier, barrier, &r->client->barriers_new, head.link) {
+        if (!is_held || barrier->only_confirms)
+            return true;
+    }
+    return false;
+}
+
 void replica__ask_reads(struct replica *r)
 {
     bool is_held = lease__holds_requests(r);
@@ -124,8 +150,8 @@ void replica__ask_reads(struct replica *r)
         expire(r, &r->client->barriers_new, UINT64_MAX, DKV_EUNAVAIL);
         return;
     }
-    if (list_is_empty(&r->client->barriers_new) || r->leader == 0 || is_held ||
-        r->now_us < r->client->reads_pause_us || identity__must_wait(r))
+    if (!has_due_barrier(r, is_held) || r->leader == 0 || r->now_us < r->client->reads_pause_us ||
+        identity__must_wait(r))
         return;
     batch = xmalloc(sizeof(*batch));
     batch->id = r->client->next_batch++;
@@ -135,7 +161,7 @@ void replica__ask_reads(struct replica *r)
         free(batch); /* the barriers stay and are asked again next turn, until their time is up */
         return;
     }
-    list_splice(&batch->barriers, &r->client->barriers_new);
+    take_due_barriers(r, is_held, &batch->barriers);
     list_push(&r->client->batches, &batch->link);
 }
 
@@ -176,7 +202,9 @@ void replica__read_ready(struct replica *r, uint64_t id, raft_index index)
         struct request_barrier *barrier = container_of(node, struct request_barrier, head.link);
 
         barrier->index = index;
-        if (index <= r->state.index)
+        if (barrier->only_confirms)
+            complete(barrier, is_fenced_off(r, barrier) ? REQUEST_EFENCED : DKV_OK);
+        else if (index <= r->state.index)
             pass(r, barrier);
         else
             wait_for(r, barrier);

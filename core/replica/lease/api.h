@@ -48,6 +48,10 @@ bool lease__holds_requests(const struct replica *r);
 /* renewals.c */
 /* The leader's module keeps the renewal until it answers it or hands it back to the client module. */
 void lease__renew(struct replica *r, struct request_renew *renewal);
+/* This leader is drained, and begins a restore whose content has this lease too; 0 names none.  The
+ * lease can be renewed until writes go on again, or its holder would give it up in a long restore. */
+void lease__keep(struct replica *r, uint64_t lease);
+uint64_t lease__kept(const struct replica *r);
 /* Fails the renewals whose deadline is not after now_us; `status` is for those without an entry. */
 void lease__time_out_renewals(struct replica *r, uint64_t now_us, int status);
 

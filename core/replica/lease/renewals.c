@@ -35,6 +35,17 @@ void lease__renew(struct replica *r, struct request_renew *renewal)
     move(&r->lease->renewals, renewal);
 }
 
+void lease__keep(struct replica *r, uint64_t lease)
+{
+    dkv_assert(r->role == RAFT_LEADER);
+    r->lease->kept = lease;
+}
+
+uint64_t lease__kept(const struct replica *r)
+{
+    return r->lease->kept;
+}
+
 struct timer_node *lease__find(const struct replica *r, const struct request_renew *renewal)
 {
     struct kv_timer timer = kv_timer_of_lease(renewal->lease);
@@ -157,6 +168,7 @@ struct renewal_round *lease__begin_barrier_round(struct replica *r, struct list 
     struct renewal_round *round = lease__new_round(r, &r->lease->barrier_rounds, renewals);
 
     round->barrier.head = (struct request){.kind = REQUEST_BARRIER, .done = barrier_done};
+    round->barrier.only_confirms = r->lease->kept != 0;
     replica__ask_barrier(r, &round->barrier);
     return round;
 }

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "replica/addon.h"
 #include "replica/client/api.h"
 #include "replica/space.h"
 
@@ -61,6 +62,7 @@ void lease__role_changed(struct replica *r)
     lease__begin_downtime(r);
     s->expire_index = 0;
     s->expire_us = 0;
+    s->kept = 0;
     timers_clear(&s->expiring);
     timers_clear(&s->renewing);
     lease__hand_back_renewals(r);
@@ -75,6 +77,8 @@ bool lease__can_write(const struct replica *r)
 void lease__begin_turn(struct replica *r)
 {
     r->lease->has_had_leader |= r->leader != 0 && r->state.term == r->term;
+    if (r->lease->kept != 0 && !hooks__ask(r, ADDON_BLOCKS_WRITES) && !lease__holds_requests(r))
+        r->lease->kept = 0;
     lease__read_backlog(r);
     lease__watch_downtime(r);
     lease__age_memory(r);
@@ -83,15 +87,21 @@ void lease__begin_turn(struct replica *r)
 
 void lease__end_turn(struct replica *r)
 {
-    const struct lease_state *s = r->lease;
+    struct lease_state *s = r->lease;
 
     if (r->role != RAFT_LEADER ||
         (s->timers.count == 0 && list_is_empty(&s->renewals) && list_is_empty(&s->batches) &&
          s->downtime.phase == DOWNTIME_NONE))
         return;
     /* Entries of earlier leaders may hold TICKs and renewals until one of this term is applied. */
-    if (r->state.term != r->term || !lease__is_current(r) || !lease__can_write(r))
+    if (r->state.term != r->term || !lease__is_current(r))
         return;
+    if (!lease__can_write(r)) {
+        s->is_log_refusing = !list_is_empty(&s->renewals);
+        if (s->kept != 0)
+            lease__confirm_late_renewals(r);
+        return;
+    }
     lease__count_downtime(r);
     lease__begin_rounds(r);
     lease__confirm_late_renewals(r);

@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import re
+import shlex
 import shutil
 import subprocess
 from pathlib import Path
@@ -74,6 +75,94 @@ def test_a_restore_is_refused_while_a_lock_is_held():
         replaced = max(newest, key=lambda entry: entry["revision"])["file"]
         expect(dkvctl(node, "snapshot", "restore", "--yes", replaced), 0)
         expect(dkvctl(node, "snapshot", "restore", "--yes", backup), FAILED, '"job"')
+
+
+@contextlib.contextmanager
+def job(node, name):
+    """Yields a shell that runs under the lock, which has to end well."""
+    process = subprocess.Popen([BUILDDIR + "/dkvctl", "lock", "--ttl", "4m", name, "--", "sh"], text=True,
+                               env={**os.environ, "DKVCTL_ENDPOINTS": node.url, "DKVCTL_TIMEOUT": "2m"},
+                               stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+
+    def under_lock(*words):
+        print(shlex.join(map(str, words)), '2>&1; echo "exit $?"', file=process.stdin, flush=True)
+        printed = ""
+        while not (line := process.stdout.readline()).startswith("exit "):
+            assert line, printed
+            printed += line
+        return int(line.split()[1]), printed
+
+    try:
+        yield under_lock
+    finally:
+        process.communicate("")
+    equal(process.returncode, 0)
+
+
+def lock_of(node, name):
+    answer = node.ask_settled("GET", "/kv/" + name)
+    return answer.status, answer.body, answer.headers["etag"], answer.headers["dkv-lease"]
+
+
+def test_a_restore_keeps_the_lock_that_it_runs_under():
+    restore = BUILDDIR + "/dkvctl", "snapshot", "restore", "--yes"
+    with Cluster(1) as production, Cluster(2, "lmdb") as staging:
+        source, node = production.nodes[0], staging.follower()
+        source.put("price", "of production")
+        source.ask_settled("POST", "/lock/refresh?ttl=1h", "production")
+        backup = save(source)
+        with contextlib.ExitStack() as later, job(node, "refresh") as run:
+            run("true")
+            held = lock_of(node, "refresh")
+            run_next = later.enter_context(job(staging.leader(), "refresh"))
+            wait_for(lambda: node.ask_settled("GET", "/locks").json()["locks"][0]["waiter_count"] == 1)
+            printed = expect(run(*restore, backup), 0, 'Kept the lock "refresh"')
+            equal((node.get("price"), lock_of(node, "refresh")), (b"of production", held), printed)
+
+            # This backup has the same lock, and another key on its lease.
+            node.put("status", "running", "?lease=" + held[3])
+            expect(run(*restore, save(node)), 0)
+            equal((node.get("status"), lock_of(node, "refresh")), (b"running", held))
+
+            node.ask_settled("POST", "/lock/other?ttl=1h", "")
+            expect(run(*restore, backup), FAILED, '"other"', "--end-locks")
+            expect(run(*restore, "--end-locks", backup), 0)
+            for each in staging.nodes:
+                each.kill()
+            staging.start()
+            equal((node.get("other"), node.get("status"), lock_of(node, "refresh")), (None, None, held))
+            equal(node.ask_settled("POST", f"/leases/{held[3]}/renew").status, 200)
+            fence = int(run("printenv", "DKVCTL_FENCE")[1])
+            staging_jobs = later.pop_all()
+        with staging_jobs:
+            assert int(run_next("printenv", "DKVCTL_FENCE")[1]) > fence
+
+
+def test_a_restore_keeps_only_a_lock_that_its_client_holds():
+    restore = BUILDDIR + "/dkvctl", "snapshot", "restore", "--yes"
+    with Cluster(1) as production, Cluster(1) as staging:
+        source, node = production.nodes[0], staging.nodes[0]
+        source.put("price", "of production")
+        backup = save(source)
+        with job(source, "refresh") as run:
+            assert "Kept" not in expect(run(*restore, "--endpoints", node.url, backup), 0)
+        node.ask_settled("DELETE", "/kv/price")
+        with job(node, "price") as run:
+            expect(run(*restore, backup), FAILED, "permanent key", "another name")
+
+        fence = node.ask_settled("POST", "/lock/job?ttl=1h", "").json()["fence"]
+        data = node.ask_settled("PUT", "/kv/session?ttl=1h", "").headers["etag"].strip('"')
+        for query, status in (("keep_lock=job", 400), (f"fence={fence}", 400), (f"keep_lock=%00l&fence={fence}", 400),
+                              (f"keep_lock=job&fence={fence + 1}&locks=end", 409),
+                              (f"keep_lock=absent&fence={fence}&locks=end", 409),
+                              (f"keep_lock=session&fence={data}&locks=end", 409)):
+            equal(node.ask_settled("PUT", "/snapshot?" + query, backup.read_bytes()).status, status, query)
+        path = f"/snapshot?keep_lock=job&fence={fence}"
+        equal(node.ask_settled("PUT", path, backup.read_bytes()[:-1]).status, 400)
+        equal(node.get("price"), None)
+        answer = node.ask_settled("PUT", path, backup.read_bytes()).json()
+        assert answer["backup"]["revision"] < fence and answer["keys"] == 2, answer
+        equal(node.ask_settled("DELETE", f"/lock/job?fence={fence}").status, 204)
 
 
 def test_a_restore_is_refused_while_a_granted_lease_has_keys():

@@ -413,6 +413,115 @@ static void test_the_time_until_a_leader_serves_counts_too(void **state)
     assert_ends(all, 0, OF_KEY, end_us, SLACK_MS);
 }
 
+/* --- the lock that a restore runs under --- */
+
+static void copy_record(uint32_t n, const void *key, size_t len, struct buf *to)
+{
+    const struct fake_pair *pair = fake_store_find(all->nodes[n].store, key, len);
+
+    assert_non_null(pair);
+    buf_add(to, pair->value, pair->value_len);
+}
+
+/* The file is an hour old, and the lock has a fifth of its TTL left. */
+static uint32_t begin_restore_under_lock(void **state, struct client_backup *c, struct buf *file)
+{
+    uint32_t leader = save_key(state, file), n = (leader + 1) % all->count;
+    uint8_t lease_key[1 + KV_LEASE_KEY_BYTES] = {KV_SPACE_OWN};
+
+    put_keys(leader, OF_LOCK, 1, true);
+    grant(all, leader, GRANTED, TTL_MS);
+    replicas_run(all, MS(TTL_MS * 4 / 5));
+    restores_begin(all, n, c, file, BACKUP_TOKENS_KEEP);
+    c->request.keeps_locks = true;
+    (void)kv_lease_key(lease_key + 1, OF_LOCK);
+    buf_add_text(&c->request.lock.key, "k2");
+    copy_record(n, "kk2", 3, &c->request.lock.record);
+    copy_record(n, lease_key, sizeof(lease_key), &c->request.lock.lease_record);
+    return leader;
+}
+
+/* Returns until when the holder may rely on the lock. */
+static uint64_t renew_lock_for(uint64_t ms)
+{
+    uint64_t asked_us = 0;
+
+    for (uint32_t i = 0; i < ms / (TTL_MS / 4); i++) {
+        struct client_renewal renewal;
+
+        replicas_run(all, MS(TTL_MS / 4));
+        asked_us = all->now_us;
+        ask_renewal(all, i % all->count, &renewal, OF_LOCK);
+        replicas_run(all, MS(2 * LATE_MS));
+        assert_int_equal(status_of(&renewal), DKV_OK);
+        assert_int_equal(renew(all, i % all->count, GRANTED), REQUEST_ERESTORING);
+    }
+    return asked_us + MS(TTL_MS);
+}
+
+static void test_a_kept_lock_is_renewed_throughout_a_long_restore(void **state)
+{
+    struct buf file = {0};
+    struct client_backup c;
+    uint32_t leader = begin_restore_under_lock(state, &c, &file);
+    uint64_t end_us;
+
+    all->nodes[leader].is_snapshot_slow = true;
+    (void)renew_lock_for(TTL_MS);
+    for (uint32_t n = 0; n < all->count; n++)
+        all->nodes[n].is_storage_slow = true;
+    all->nodes[leader].is_snapshot_slow = false;
+    end_us = renew_lock_for(TTL_MS);
+    assert_false(c.is_over);
+    for (uint32_t n = 0; n < all->count; n++)
+        all->nodes[n].is_storage_slow = false;
+    assert_int_equal(restores_await(all, &c), DKV_OK);
+    replicas_run(all, MS(SLACK_MS));
+    assert_equal_states(all);
+    assert_false(exists(all, leader, OF_KEY) || exists(all, leader, GRANTED));
+    assert_ends(all, leader, OF_LOCK, end_us, SLACK_MS);
+    kv_kept_lock_fini(&c.request.lock);
+    buf_fini(&file);
+}
+
+static void test_the_next_leader_honours_a_renewal_in_a_restore_that_fails(void **state)
+{
+    struct buf file = {0};
+    struct client_backup c;
+    uint32_t leader = begin_restore_under_lock(state, &c, &file);
+    struct client_renewal renewal;
+    uint64_t end_us;
+
+    all->nodes[leader].is_snapshot_slow = true;
+    end_us = renew_lock_for(TTL_MS);
+    replicas_cut(all, leader, true);
+    ask_renewal(all, leader, &renewal, OF_LOCK);
+    assert_int_equal(restores_await(all, &c), BACKUP_EREFUSED);
+    assert_ends(all, (leader + 1) % 3, OF_LOCK, end_us, TTL_MS / 2);
+    assert_int_not_equal(status_of(&renewal), DKV_OK);
+    all->nodes[leader].is_snapshot_slow = false;
+    replicas_settle(all);
+    kv_kept_lock_fini(&c.request.lock);
+    buf_fini(&file);
+}
+
+static void test_a_restore_brings_back_no_lock_that_has_ended_meanwhile(void **state)
+{
+    struct buf file = {0};
+    struct client_backup c;
+    uint32_t leader = begin_restore_under_lock(state, &c, &file);
+
+    c.request.keeps_locks = false;
+    all->drops[FRAME_RESTORE_ORDER] = true;
+    assert_int_equal(run_op(all, leader, revoke_of(OF_LOCK)), DKV_OK);
+    put_keys(leader, OF_LOCK, 1, true);
+    all->drops[FRAME_RESTORE_ORDER] = false;
+    assert_int_equal(restores_await(all, &c), BACKUP_EREFUSED);
+    assert_non_null(strstr(c.request.why, "has ended meanwhile"));
+    kv_kept_lock_fini(&c.request.lock);
+    buf_fini(&file);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -435,6 +544,10 @@ int main(void)
         DURABLE(test_reads_do_not_wait_for_the_leader_to_load_a_backup_without_ttls),
         DURABLE(test_reads_wait_only_so_long_for_a_leader_that_cannot_load_a_backup),
         ONE_DURABLE(test_the_time_until_a_leader_serves_counts_too),
+        DURABLE(test_a_kept_lock_is_renewed_throughout_a_long_restore),
+        ONE_DURABLE(test_a_kept_lock_is_renewed_throughout_a_long_restore),
+        DURABLE(test_the_next_leader_honours_a_renewal_in_a_restore_that_fails),
+        DURABLE(test_a_restore_brings_back_no_lock_that_has_ended_meanwhile),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
