@@ -423,14 +423,15 @@ static void copy_record(uint32_t n, const void *key, size_t len, struct buf *to)
     buf_add(to, pair->value, pair->value_len);
 }
 
-/* The file is an hour old, and the lock has a fifth of its TTL left. */
+/* The file is an hour old, its clock is behind, and the lock has a fifth of its TTL left. */
 static uint32_t begin_restore_under_lock(void **state, struct client_backup *c, struct buf *file)
 {
     uint32_t leader = save_key(state, file), n = (leader + 1) % all->count;
     uint8_t lease_key[1 + KV_LEASE_KEY_BYTES] = {KV_SPACE_OWN};
 
+    grant(all, leader, GRANTED, 2 * HOUR_MS);
+    replicas_run(all, MS(DOWN_MS));
     put_keys(leader, OF_LOCK, 1, true);
-    grant(all, leader, GRANTED, TTL_MS);
     replicas_run(all, MS(TTL_MS * 4 / 5));
     restores_begin(all, n, c, file, BACKUP_TOKENS_KEEP);
     c->request.keeps_locks = true;
