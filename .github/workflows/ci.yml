@@ -24,7 +24,8 @@ jobs:
           || '["--full --only gcc,lint,tidy", "--full --only tsan", "--full --only fuzz", "--full --only mutants",
           "--full --only nemeses", "--full --only asan,etcd,clients,page"]') }}
     name: ${{ matrix.options == '--ci' && 'test' || matrix.options }}
-    timeout-minutes: ${{ matrix.options == '--ci' && 45 || 360 }}
+    # --ci must end within 50 minutes. The rest is for the checkout and the packages.
+    timeout-minutes: ${{ matrix.options == '--ci' && 60 || 360 }}
     # The linters are those of Debian 12. Fault injection needs namespaces, loop devices and cgroups.
     container:
       image: buildpack-deps:bookworm-scm
@@ -41,4 +42,8 @@ jobs:
         with:
           # The upgrade test builds the previous release from the history.
           fetch-depth: 0
+      - uses: actions/setup-go@v6
+        with:
+          go-version: '1.27'
+          cache: false
       - run: scripts/test ${{ matrix.options }} -y

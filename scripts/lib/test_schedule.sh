@@ -4,6 +4,9 @@
 # No build runs beside tests of daemons, because it stalls their disk at any priority. Linters only compute, so
 # they take the CPU time that those tests leave.
 
+# shellcheck disable=SC2034
+CI_STAGES='gcc asan tsan lint tidy etcd clients page upgrade slow'
+
 is_selected() {
     [[ " $stages " == *" $1 "* ]]
 }

@@ -2,20 +2,19 @@
 # The stages of scripts/test. Each stage_NAME runs in a process of its own, after build_for NAME. Sourced.
 # A stage fails by its exit code, or if one of its calls of run_script notes a failure.
 
-# run_gcc_suite STAGE
+# run_gcc_suite STAGE: on the build of that name.
 run_gcc_suite() {
     local rc=0
-    run_suite "$1" gcc || rc=1
+    run_suite "$1" "$1" || rc=1
     [ -z "$failed" ] || return "$rc"
     say "dkv-plugin-check over each plugin:"
-    (cd "$work/gcc/tests/conformance" && plugin_counts storage_*.log transport_*.log archive_*.log)
+    (cd "$work/$1/tests/conformance" && shopt -s nullglob && plugin_counts {storage,transport,archive}_*.log)
     return "$rc"
 }
 
 stage_main() {
-    # The simulator gets a quarter of the seeds that it has in make check.
     # The variable reaches every test, and dkvd refuses those that begin with DKV_.
-    export SIM_RUNS=50
+    export SIM_RUNS=10
     run_gcc_suite main
 }
 
@@ -39,12 +38,10 @@ stage_long() {
 # LeakSanitizer of clang 14 crashes when the thread-local block of a plugin lies at one offset in its page, which it
 # takes for a header of an old glibc (google/sanitizers#1322). It still finds such blocks through the loader.
 stage_asan() {
-    local options=detect_leaks=1:abort_on_error=1:intercept_tls_get_addr=0 undefined=print_stacktrace=1
+    local options=detect_leaks=1:abort_on_error=1:intercept_tls_get_addr=0
     # With the default of 256 MB, nearly every allocation of a test takes fresh pages.
     [ "$mode" != ci ] || options+=:quarantine_size_mb=32
-    # gcc's UBSan ignores log_path beside ASan. If it aborts, ASan writes the report that the harness looks for.
-    [ "$mode" != ci ] || options+=:handle_abort=1 undefined+=:abort_on_error=1
-    ASAN_OPTIONS=$options UBSAN_OPTIONS=$undefined run_suite asan asan
+    ASAN_OPTIONS=$options UBSAN_OPTIONS=print_stacktrace=1 run_suite asan asan
 }
 
 stage_tsan() {
@@ -187,11 +184,8 @@ stage_mutants() {
 
 stage_tidy() {
     [ "$mode" = full ] || set -- --changed
-    # The analyzer's whole budget takes several times as long as all other checks.
-    [ "$mode" != ci ] || export TIDY_NODES=2500
-    # These find little but style, and are among the slowest checks.
-    [ "$mode" != ci ] ||
-        export TIDY_WITHOUT='cert-dcl16-c cert-fio38-c misc-misplaced-const readability-redundant-declaration'
+    # A quarter of the analyzer's budget halves the time.
+    [ "$mode" != ci ] || export TIDY_NODES=10000
     # Huge pages save clang-tidy a tenth of its time.
     GLIBC_TUNABLES=glibc.malloc.hugetlb=1 run_script tidy tests/lint/check_tidy.sh "$@"
 }

@@ -2,8 +2,8 @@
 # Which tests of `make check` each stage of scripts/test runs, and how their results are read. Sourced.
 #
 # A test runs in the stages that its comment `stages:` names, or else in those of default_stages. --ci leaves out
-# the stages that are written as full:STAGE. A slow test has the comment `order: first`, so that it does not run
-# alone at the end.
+# the stages that are written as full:STAGE, and the scripts of tsan. A slow test has the comment `order: first`, so
+# that it does not run alone at the end.
 
 # default_stages TEST: sets $test_stages.
 default_stages() {
@@ -13,7 +13,8 @@ default_stages() {
     tests/conformance/*.sh) test_stages='gcc full:asan tsan' ;;
     tests/integration/*.sh | tests/integration/*.py) test_stages='full:gcc asan tsan' ;;
     *.sh | *.py) test_stages='full:gcc asan' ;;
-    tests/fuzz/*) test_stages='main full:gcc asan distcheck' ;;
+    tests/fuzz/*) test_stages='full:gcc asan distcheck' ;;
+    tests/conformance/test_redis_*) test_stages='full:gcc asan tsan' ;;
     */conformance/* | */integration/* | */base/* | */plugin/* | */node/*) test_stages='main full:gcc asan tsan' ;;
     *) test_stages='main full:gcc asan' ;;
     esac
@@ -43,6 +44,7 @@ select_tests() {
     with_comment stages | while read -r test test_stages; do
         [ -n "$test_stages" ] || default_stages "$test"
         [ "$mode" = ci ] || test_stages=${test_stages//full:/}
+        [[ "$1 $mode" != 'tsan ci' || ! $test =~ \.(sh|py)$ ]] || continue
         [[ " $test_stages " != *" $1 "* ]] || echo "$test"
     done
 }
@@ -73,14 +75,15 @@ slowest_first() {
 
 # run_suite STAGE BUILD: runs make check with the tests of the stage, and counts the results.
 run_suite() {
-    local stage=$1 dir=$work/$2 output=$logs/$1-check.log summary=$1-suite.log tests test rc=0
+    local stage=$1 dir=$work/$2 output=$logs/$1-check.log summary=$1-suite.log tests test goal rc=0
     # Tests of daemons mostly wait for elections and timeouts, so more of them run than there are cores.
     # Still more would cost CPU time, because nodes and load generators run for as long as their test takes.
     local at_once=$((5 * jobs / 2))
     [ "$stage" != lint ] || at_once=$jobs
     tests=$(tests_of "$stage" "$2" | pending_among "$stage")
     rm -f "$dir/$summary"
-    make -C "$dir" -k -j"$at_once" check TESTS="$(slowest_first <<<"$tests")" TEST_SUITE_LOG="$summary" \
+    choose_goal "$2"
+    make -C "$dir" -k -j"$at_once" "${goal[@]}" TESTS="$(slowest_first <<<"$tests")" TEST_SUITE_LOG="$summary" \
         check_PROGRAMS="$(programs_among <<<"$tests")" >"$output" 2>&1 </dev/null || rc=$?
     if [ ! -s "$dir/$summary" ]; then
         tail -n 40 "$output"

@@ -3,7 +3,7 @@
 #
 # usage: tests/lint/check_tidy.sh [--changed | FILE...]
 # --changed leaves out a file that has passed in this build directory, unless it, any header or a setting is newer.
-# TIDY_NODES overrides the analyzer's budget for a function, and TIDY_WITHOUT names checks to leave out.
+# TIDY_NODES overrides the analyzer's budget for a function.
 # Paths are relative to the root of the tree. The compiler flags come from the Makefile in DKV_BUILDDIR or build/.
 . "$(dirname "$0")/lib.sh"
 
@@ -12,7 +12,6 @@ tidy=$(command -v clang-tidy-14 || command -v clang-tidy) || lint_skip "clang-ti
 [ -f "$builddir/config.h" ] || lint_skip "missing: a configured build directory; run make, or set DKV_BUILDDIR"
 
 sed "${TIDY_NODES:+s/max-nodes=[0-9]*/max-nodes=$TIDY_NODES/}" .clang-tidy >"$scratch/config"
-for check in ${TIDY_WITHOUT:-}; do sed -i "s/^  -performance-/  -$check,\n&/" "$scratch/config"; done
 
 # with_targets: appends to each path the target whose CPPFLAGS compile it. automake names an object after that target,
 # with or without its directory, so both names are given.

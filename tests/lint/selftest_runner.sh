@@ -20,6 +20,7 @@ echo '/* stages: gcc full:asan */' >"$work/tests/unit/test_slow.c"
 cat >>"$work/scripts/lib/test_stages.sh" <<'STAGES'
 need_packages() { :; }
 need_package_lists() { :; }
+need_go() { [ -z "${NO_GO:-}" ]; }
 generate_configure() { :; }
 configure_if_stale() { :; }
 compile() { echo "build-$1" >>ran && [ "$1" != "${BROKEN_BUILD:-}" ]; }
@@ -56,10 +57,10 @@ stages_of() { awk -v test="tests/$1" '$2 == test { print $1 }' "$work/output" | 
 
 is "--failed needs an earlier run" 64 "$(run --failed | cut -d ' ' -f 1)"
 is "the default passes" '0 1 passed, 0 failed, 0 skipped' "$(run)"
-is "and is one build and one stage" 'build-gcc main' "$(xargs <"$work/ran")"
-is "--ci adds up its stages" '0 9 passed, 0 failed, 0 skipped' "$(run --ci)"
-is "and runs each once" 'asan clients etcd gcc lint page slow tidy upgrade' "$(stages_run)"
-is "after all builds" 'build-asan build-gcc build-releases' "$(head -n 3 "$work/ran" | sort | xargs)"
+is "and is one build and one stage" 'build-main main' "$(xargs <"$work/ran")"
+is "--ci adds up its stages" '0 10 passed, 0 failed, 0 skipped' "$(run --ci)"
+is "and runs each once" 'asan clients etcd gcc lint page slow tidy tsan upgrade' "$(stages_run)"
+is "after all builds" 'build-asan build-gcc build-releases build-tsan' "$(head -n 4 "$work/ran" | sort | xargs)"
 is "--full passes" 0 "$(run --full | cut -d ' ' -f 1)"
 is "and runs each stage of --help once, with main and slow as parts of gcc" \
     "$("$work/scripts/test" --help | awk '/^  [a-z]/ && $1 !~ /^(main|slow)$/ { print $1 }' | sort | xargs)" \
@@ -70,6 +71,8 @@ is "--quick with --distcheck" 'distcheck gcc lint' "$(stages_run)"
 run --only long,tsan,kubernetes >/dev/null
 is "--only" 'kubernetes long tsan' "$(stages_run)"
 is "an unknown stage is refused" '64 there is no stage gc; see scripts/test --help' "$(run --only gc)"
+is "without Go, a stage that needs it does not begin" '1 0 passed, 1 failed, 0 skipped' "$(NO_GO=1 run --only etcd37)"
+is "and the default passes" '0 1 passed, 0 failed, 0 skipped' "$(NO_GO=1 run)"
 is "a failed test fails the run" '1 2 passed, 1 failed, 0 skipped' "$(FAILING=tidy run --only asan,tidy)"
 is "so does a stage that fails without a word" '1 1 passed, 1 failed, 0 skipped' "$(SILENT=tidy run --only asan,tidy)"
 is "a failed build counts once" '1 1 passed, 1 failed, 0 skipped' "$(BROKEN_BUILD=gcc run --only asan,clients,tidy)"
@@ -98,11 +101,18 @@ is "also one in Python" asan "$(stages_of integration/scenario.py)"
 is "a program in the stages that its source names" gcc "$(stages_of unit/test_slow)"
 is "a main script with gcc" gcc "$(stages_of integration/rest.sh)"
 is "a new lint once" lint "$(stages_of lint/check_new.sh)"
-is "a new program under ASan" 'asan, asan' "$(stages_of unit/test_new), $(stages_of conformance/test_new)"
+is "a new program under ASan, and under TSan where there are threads" 'asan, asan tsan' \
+    "$(stages_of unit/test_new), $(stages_of conformance/test_new)"
 is "and no stacked storage" '' "$(stages_of conformance/storage_delay_lmdb.sh)"
 run --full --list >/dev/null
 is "--full has that too" 'asan gcc tsan' "$(stages_of conformance/storage_delay_lmdb.sh)"
 is "and a program on both builds" 'asan gcc' "$(stages_of unit/test_new)"
+
+touch "$work/config.status"
+# shellcheck disable=SC2016
+printf 'distdir:\n\tmkdir $(distdir) && cp -r scripts plugins tests $(distdir)\n' >"$work/Makefile"
+is "a tree that is configured in place is tested too" '0 1 passed, 0 failed, 0 skipped' "$(run --only gcc)"
+is "in a copy" 'build-gcc gcc' "$(xargs <"$work/build/source/ran")"
 # shellcheck disable=SC2016
 is "a test inherits no client's variables" DKVCTL_CONFIG=/dev/null \
     "$(ETCDCTL_ENDPOINTS=127.0.0.1:1 DKVCTL_TOKEN=secret bash -c '. "$0" && env' \

@@ -10,7 +10,7 @@ lib_srcdir=${DKV_SRCDIR:-$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)}
 # The build by hand, that of scripts/test, one in the source, one from here, that of scripts/demo.
 lib_find_build() {
     local dir
-    for dir in "$lib_srcdir/build" "$lib_srcdir/build-test/gcc" "$lib_srcdir" "$PWD" "$lib_srcdir/build-demo"; do
+    for dir in "$lib_srcdir/build" "$lib_srcdir"/build-test/{gcc,main} "$lib_srcdir" "$PWD" "$lib_srcdir/build-demo"; do
         [ ! -x "$dir/dkvd" ] || break
         dir=$lib_srcdir/build
     done

@@ -1,4 +1,5 @@
 /* The history window by itself, fed as the machine feeds it. */
+/* stages: main full:gcc asan tsan */
 #include <malloc.h>
 #include <pthread.h>
 #include <sched.h>
