@@ -1,8 +1,11 @@
-"""Nodes that have run alone get one cluster.peers, and do not serve as several clusters."""
+"""Nodes that have run alone get one cluster.peers, and do not serve as several clusters.
+
+Clusters that only share an address are no such case."""
 # needs: plugin:lmdb
 # stages: gcc full:asan
 from lone_lib import Singles, conflict, expect_advice, expect_fence, expect_one_cluster, expect_wait, let_in
-from nodes import Tap, equal, tests_of, wait_for
+from mixed_cluster import log_of
+from nodes import Cluster, Tap, equal, tests_of, wait_for
 
 
 def test_unwritten_nodes_wait_for_all_and_form_one_cluster() -> None:
@@ -59,6 +62,41 @@ def test_an_older_node_without_keys_yields() -> None:
         expect_fence(spare)
         wait_for(lambda: conflict(real).get("other_state") == "fenced")
         equal(real.get("key"), b"real")
+
+
+def set_address(cluster: Cluster, index: int, address: str) -> None:
+    cluster.nodes[index].peer = address
+    cluster.peers = ", ".join(f"{node.name}={node.peer}" for node in cluster.nodes)
+
+
+def expect_both_serve(caller: Cluster, callee: Cluster) -> None:
+    """The first node of `callee` has the address of that of `caller`, which is down."""
+    for node in caller.nodes[1:]:
+        wait_for(lambda: "is of another cluster that is called" in log_of(node), "the refusal")
+    for value, nodes in ("caller", caller.nodes[1:]), ("callee", callee.nodes):
+        nodes[0].put("key", value)
+        equal([(node.get("key"), conflict(node)) for node in nodes], [(value.encode(), {})] * len(nodes))
+
+
+def test_a_new_cluster_takes_the_address_of_a_dead_member() -> None:
+    for old_count, new_count in (3, 1), (5, 3):
+        with Cluster(old_count) as old:
+            old.nodes[0].kill()
+            new = Cluster(new_count)
+            set_address(new, 0, old.nodes[0].peer)
+            with new:
+                expect_both_serve(old, new)
+
+
+def test_an_older_cluster_moves_to_the_address_of_a_dead_member() -> None:
+    with Cluster(3) as older, Cluster(3) as younger:
+        younger.nodes[0].kill()
+        older.nodes[0].stop()
+        set_address(older, 0, younger.nodes[0].peer)
+        for node in older.nodes[1:]:
+            node.stop()
+        older.start()
+        expect_both_serve(younger, older)
 
 
 tap = Tap()
