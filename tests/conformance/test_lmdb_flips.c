@@ -4,7 +4,7 @@
  * finds in a file, the node's check (an open and a snapshot) and the salvage must find too.
  *
  * LMDB_FLIPS is the number of flips for each kind of page, LMDB_FLIP_SEED their seed. */
-/* stages: main gcc full:asan */
+/* stages: gcc full:asan */
 #include "lmdb_image.h"
 
 #include <stdio.h>

@@ -1,4 +1,5 @@
 /* The lmdb plugin where its map has no room left. */
+/* stages: full:gcc asan tsan */
 #include "lmdb_fixture.h"
 
 #include <pthread.h>

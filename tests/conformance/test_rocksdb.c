@@ -1,6 +1,6 @@
 /* What dkv-plugin-check cannot see of rocksdb: that the loop never waits, and what is durable. */
 /* ThreadSanitizer does not see the atomics of a library that was built without it. */
-/* stages: main full:gcc asan */
+/* stages: full:gcc asan */
 #include <glob.h>
 
 #include "rocksdb_fixture.h"

@@ -1,4 +1,5 @@
 /* Whom the transport `tls` lets in, what it refuses to start with, and what it says about it. */
+/* stages: full:gcc asan tsan */
 #include "tls_meeting.h"
 
 #include <setjmp.h>

@@ -1,5 +1,6 @@
 /* The transport `tls` keeps the handshakes of clients away from the event loop: by its pool of threads, and by leaving
  * a slow hello with the kernel. */
+/* stages: full:gcc asan tsan */
 #include "tls_meeting.h"
 
 #include <dirent.h>

@@ -1,4 +1,5 @@
 /* The transport `tls` while it runs: files change, certificates end, and strangers try to keep it busy. */
+/* stages: full:gcc asan tsan */
 #include "tls_meeting.h"
 
 #include <event2/bufferevent.h>

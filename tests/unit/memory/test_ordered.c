@@ -1,5 +1,6 @@
 /* The storages memory and trie, loaded as the daemon loads them, against a sorted array: lists, summaries
  * and snapshots that stay open while everything changes, with any bytes in keys. */
+/* stages: full:gcc asan */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,5 @@
 /* Rules that only a cluster shows, each as one directed run of the simulated world. */
+/* stages: full:gcc asan */
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stddef.h>

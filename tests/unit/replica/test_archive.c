@@ -1,6 +1,6 @@
 /* The archive's writer, and extractions of what it has written. */
 /* It simulates hours, which take over a minute under a sanitizer. */
-/* stages: main gcc full:asan */
+/* stages: gcc full:asan */
 #include <stdlib.h>
 
 #include "archive_world.h"

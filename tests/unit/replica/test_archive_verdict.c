@@ -1,4 +1,5 @@
 /* The verdict, and copies of a cluster that share its archive. */
+/* stages: full:gcc asan */
 #include <stdlib.h>
 
 #include "archive_copies.h"

@@ -4,7 +4,7 @@
 /*
  * It repeats one scenario for each crash point or flipped bit, so --ci leaves out the sanitizers.
  */
-/* stages: main gcc full:asan */
+/* stages: gcc full:asan */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

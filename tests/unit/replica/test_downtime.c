@@ -1,4 +1,5 @@
 /* Leases of keys with a TTL count the time in which the cluster was down, and never end early. */
+/* stages: full:gcc asan */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

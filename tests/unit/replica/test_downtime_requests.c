@@ -1,4 +1,5 @@
 /* Requests wait for the deletion of keys that have expired in a downtime, and for nothing else. */
+/* stages: full:gcc asan */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

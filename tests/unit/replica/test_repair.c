@@ -1,5 +1,5 @@
 /* Entries whose payload is damaged: they come from any node that has them, and nobody guesses. */
-/* stages: main gcc asan */
+/* stages: gcc asan */
 #include "tests/unit/replica/harm.h"
 
 #include "base/log.h"

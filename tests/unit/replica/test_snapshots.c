@@ -1,6 +1,6 @@
 /* When snapshots are made, when the log is cut, and how a node gets on that was away behind the cut:
  * over storage that keeps its content and over storage in memory, which needs a file each time. */
-/* stages: main gcc asan */
+/* stages: gcc asan */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
