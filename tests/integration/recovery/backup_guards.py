@@ -396,6 +396,9 @@ def test_an_exposed_key_leaves_no_gap_in_the_archive():
     archive = Archive(interval="100ms")
     with Cluster(1, conf=archive.conf()) as cluster:
         node = cluster.nodes[0]
+        # A new cluster claims again after its first base, and makes no check until that has succeeded.
+        wait_for(lambda: len(list(archive.directory.glob("writer/*"))) > 1, "the second claim")
+        node.put("key", "archived")
         flush(node)
         archive["key_file"].chmod(0o644)
         revision = expect(dkvctl(node, "put", "-o", "raw", "key", "first"), 0).strip()
