@@ -106,34 +106,35 @@ static uint64_t find_renames(struct prune_guard *guard)
     return pairs;
 }
 
-static bool renames_keys(const struct operand_tally *tally)
+/* A few equal values must not let a foreign input delete many others. */
+static bool renames_keys(const struct operand_tally *tally, uint64_t pairs, uint64_t deleted)
 {
-    return tally->has_renamed_uncommon_value ||
-           (tally->renamed > 0 && tally->renamed == tally->created);
+    if (tally->has_renamed_uncommon_value)
+        return 2 * pairs >= deleted;
+    return 2 * pairs > deleted && 2 * tally->renamed > tally->created;
 }
 
 static int refuse(const char *name, const char *suspicion)
 {
     return say_error(CTL_FAILED,
-                     "no key of %s exists below the prefix, so it may be %s; if it is right, add "
-                     "--replace-all this once\nNothing was written.",
+                     "no key of %s exists below the prefix, so it may be %s\nIf it is right, first "
+                     "apply only the new keys beside the old ones, or add --replace-all this "
+                     "once.\nNothing was written.",
                      name, suspicion);
 }
 
 int prune_guard_check(struct prune_guard *guard)
 {
     const struct import_input *input = guard->input;
-    /* One equal value must not let a foreign input delete all the others. */
-    bool is_renaming = 2 * find_renames(guard) > guard->deleted.count;
+    uint64_t pairs = find_renames(guard);
     bool has_any_belonged = false;
 
     for (uint32_t i = 0; i < input->operands.count; i++) {
         const struct import_operand *operand = &input->operands.at[i];
         const struct operand_tally *tally = &guard->tallies[i];
-        bool has_keys = operand->end > (i > 0 ? input->operands.at[i - 1].end : 0);
-        bool belongs = tally->has_existing_key || (is_renaming && renames_keys(tally));
+        bool belongs = tally->has_existing_key || renames_keys(tally, pairs, guard->deleted.count);
 
-        if (has_keys && !belongs && operand->may_be_reply)
+        if (!belongs && tally->created > 0 && operand->may_be_reply)
             return refuse(operand->name, "a wrong file or a server's error");
         has_any_belonged |= belongs;
     }

@@ -311,6 +311,12 @@ def test_prune_takes_new_files_and_renames(node):
             (base | {"prod.json": '{"OLD": true}'}, changed | {"prod.json": '{"NEW": true}'}),
             (base | {"prod.json": '{"OLD": "Sale"}'}, base | {"prod.json": '{"NEW": "Sale", "MORE": 1}'}),
             ({"a.json": '{"A": "x", "B": "y", "C": "z"}'}, {"a.json": '{"NEW": "x", "D": "y", "E": "other"}'}),
+            ({"base.env": "HOST=a\nGONE=1", "prod.json": '{"OLD": "Sale"}'}, base | {"prod.json": '{"NEW": "Sale"}'}),
+            ({"a.json": '{"OLD": 7, "B": true}'}, {"a.json": '{"NEW": 7, "C": true, "MORE": "x"}'}),
+            ({"a.env": "OLD=7\nB=8080\nC=30"}, {"a.env": "NEW=7\nD=8080\nE=60"}),
+            ({"base": '{"OLD": "x"}', "prod": '{"OLD": "y"}'}, {"base": '{"NEW": "x"}', "prod": '{"NEW": "y"}'}),
+            ({"nginx/OLD": "server {}", "nginx/B": "gzip on;"}, {"nginx/NEW": "server {}"}),
+            ({"nginx/OLD": "server {}", "nginx/B": "gzip on;"}, {"nginx/NEW": "server {}", "nginx/C": "gzip off;"}),
             ({"nginx/OLD": "server {}"}, {"nginx/NEW": "server {}", "nginx/MORE": "gzip on;"})]):
         prefix = f"commit{number}/"
         apply_files(node, prefix, before)
@@ -342,6 +348,21 @@ def test_an_error_of_a_gateway_replaces_nothing(node):
         apply_files(node, f"chance{number}/", base | {"prod.json": json.dumps({"ONLY": value})})
         apply_files(node, f"chance{number}/", base | {"prod.json": json.dumps({"status": value, "text": "down"})},
                     code=1, says="a server's error")
+    apply_files(node, "flags/", {"a.json": '{"A": false, "B": false}'})
+    apply_files(node, "flags/", {"a.json": '{"success": false}'}, code=1, says="a server's error")
+    twice = dict.fromkeys(["a.json", "b.json"], '{"message": "down"}')
+    apply_files(node, "gateway/", base | twice, code=1, says="a server's error")
+
+
+def test_a_refused_commit_can_be_applied_in_two(node):
+    for number, (before, after) in enumerate([
+            ({"a.env": "A=1"}, {"a.env": "A=2", "new.json": '{"NEW": "x"}'}),
+            ({"nginx/all": "a {}\nb {}"}, {"nginx/a": "a {}", "nginx/b": "b {}"})]):
+        prefix = f"halves{number}/"
+        apply_files(node, prefix, before)
+        apply_files(node, prefix, after, code=1, says="first apply only the new keys")
+        apply_files(node, prefix, after | before, says="0 to change, 0 to delete")
+        apply_files(node, prefix, after, says="Applied 1")
 
 
 def test_an_export_with_its_prefix_prunes_nothing(node):
