@@ -189,8 +189,6 @@ class Drill:
         say(f"the volume for the {volume} of {machine.name} is replaced")
         self.write_more()
         machine.lose_volume(volume)
-        if volume == "data":
-            machine.keys = None
         self.restart([machine])
 
     def suffer(self, loss):

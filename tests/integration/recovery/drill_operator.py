@@ -121,8 +121,8 @@ class Operator:
     def set_aside(self, machine):
         if machine.is_installed:
             self.shell(machine, SET_ASIDE.block("mktemp"))
-            if "storage" in self.site.volumes and SET_ASIDE.says("a `path` of its own"):
-                shutil.rmtree(machine.root / "mnt/storage/lmdb", ignore_errors=True)
+            if SET_ASIDE.says("a `path` of its own"):
+                machine.set_storage_aside()
         machine.keys = None
 
     # --- the sections of the guide ---
@@ -163,7 +163,11 @@ class Operator:
         self.sit_at(self.present()[0])
 
     def all_nodes_are_lost(self):
+        self.site.await_ports()
         self.have_started_early = bool(self.site.running())
+        for machine in self.present():
+            if machine.has_orphaned_storage and ALL_LOST.says("[set it aside]"):
+                machine.set_storage_aside()
         if self.has_new_addresses and isinstance(self.site, BundledSite):
             for machine in self.site.machines:
                 self.site.give_new_address(machine)
@@ -173,6 +177,8 @@ class Operator:
     def end_restore(self):
         block = ALL_LOST.block("snapshot restore")
         if self.have_started_early and block and self.lacks(self.newest_backup):
+            if not self.site.setup.tokens and ALL_LOST.says("without `--with-tokens`"):
+                block = block.replace("--with-tokens ", "")
             self.shell(self.seat, block.replace("/var/backups/dkv.backup", str(self.newest_backup)))
         for machine in self.site.machines:
             machine.drop_in("restore.conf").unlink(missing_ok=True)

@@ -19,6 +19,7 @@ DKVD = RELEASE + "/sbin/dkvd" if RELEASE else os.environ["TEST_DKVD"]
 DKVCTL = RELEASE + "/bin/dkvctl" if RELEASE else os.environ["TEST_DKVCTL"]
 if RELEASE:
     os.environ["DKV_PLUGIN_PATH"] = RELEASE + "/lib/dkv/plugins"
+EXIT_FOREIGN_DATA = 65
 VOLUMES = {"data": "var/lib/dkv", "storage": "mnt/storage", "backups": "mnt/backups"}
 
 
@@ -62,6 +63,7 @@ class Machine:
         self.is_missing = False
         # These are the acknowledged keys in the data directory, or None if it has been lost.
         self.keys = None
+        self.has_orphaned_storage = False
 
     def drop_in(self, name):
         return self.conf.parent / "conf.d" / name
@@ -89,7 +91,12 @@ class Machine:
         if not self.process:
             self.process = Daemon([DKVD, "--config", self.conf], self.name + ".log")
 
-    def listens(self):
+    def has_started(self):
+        """A node exits if its storage belongs to a data directory that is lost."""
+        if self.has_orphaned_storage and self.process.poll() is not None:
+            equal(self.process.wait(), EXIT_FOREIGN_DATA)
+            self.process = None
+            return True
         with socket.socket() as probe:
             return probe.connect_ex((self.host, 8500)) == 0
 
@@ -106,8 +113,16 @@ class Machine:
             self.process.wait()
         self.process = None
 
+    def set_storage_aside(self):
+        storage = self.root / VOLUMES["storage"] / "lmdb"
+        if storage.exists():
+            shutil.move(storage, tempfile.mkdtemp(prefix="aside", dir=storage.parent))
+        self.has_orphaned_storage = False
+
     def lose_volume(self, volume):
         self.kill()
+        if volume == "data":
+            self.keys, self.has_orphaned_storage = None, "storage" in self.site.volumes
         if volume in self.site.volumes:
             run("umount", self.root / VOLUMES[volume])
             self.mount_new(volume)
@@ -119,7 +134,7 @@ class Machine:
         """Only the configuration and a volume for backups survive."""
         for volume in {"data"} | {"storage"} & self.site.volumes:
             self.lose_volume(volume)
-        self.keys = None
+        self.has_orphaned_storage = False
 
     def lose(self, is_missing=False):
         self.kill()
@@ -174,7 +189,7 @@ class Site:
         return until_done(*self.ctl_command(machines), *words)
 
     def await_ports(self):
-        wait_for(lambda: all(machine.listens() for machine in self.running()), "the start of the nodes")
+        wait_for(lambda: all(machine.has_started() for machine in self.running()), "the start of the nodes")
 
     def await_health(self):
         self.ctl("status")
