@@ -84,7 +84,7 @@ static int check_unmatched(const struct plan *plan, const char *name, struct dkv
 }
 
 int exclusions_check(struct ctl *ctl, const struct plan *plan, struct key_set *excluded,
-                     struct dkv_slice prefix, uint64_t revision)
+                     struct dkv_slice prefix, uint64_t revision, bool is_revert)
 {
     struct buf whole_name = {0};
     int exit = CTL_OK;
@@ -96,7 +96,8 @@ int exclusions_check(struct ctl *ctl, const struct plan *plan, struct key_set *e
         if (!key_set_has_matched(excluded, slice_of_buf(&whole_name)))
             exit = match_in_cluster(ctl, excluded, slice_of_buf(&whole_name), revision);
         if (exit == CTL_OK && !key_set_has_matched(excluded, slice_of_buf(&whole_name)))
-            exit = check_unmatched(plan, *name, prefix, slice_of_buf(&whole_name));
+            exit = is_revert ? refuse(*name)
+                             : check_unmatched(plan, *name, prefix, slice_of_buf(&whole_name));
     }
     buf_fini(&whole_name);
     return exit;

@@ -7,9 +7,10 @@
 #include "cli/plan/plan.h"
 
 /* `excluded` has each name of the command line after `prefix`.  For a name that has not matched
- * yet, the cluster is asked at the revision.  It ends the adding to the plan.  Returns the exit
- * code, and has said why it failed. */
+ * yet, the cluster is asked at the revision.  With `is_revert`, a new key counts as an overwrite of
+ * its delete.  It ends the adding to the plan.  Returns the exit code, and has said why it
+ * failed. */
 int exclusions_check(struct ctl *ctl, const struct plan *plan, struct key_set *excluded,
-                     struct dkv_slice prefix, uint64_t revision);
+                     struct dkv_slice prefix, uint64_t revision, bool is_revert);
 
 #endif

@@ -295,7 +295,7 @@ int revert_compare(struct ctl *ctl, struct revert *revert_out)
         exit = plan_keys(&p);
     if (exit == CTL_OK)
         exit = exclusions_check(ctl, &revert_out->plan, &p.excluded, ctl_operand(ctl, 0),
-                                revert_out->present);
+                                revert_out->present, true);
     if (exit == CTL_OK)
         exit = plan_rewind(&revert_out->plan);
     if (exit == CTL_OK && p.rows > 0)

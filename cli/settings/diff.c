@@ -207,7 +207,7 @@ static int compare(struct ctl *ctl, struct diff *diff)
     /* The table comes after this check, because --values could show a password. */
     if (exit == CTL_OK)
         exit = exclusions_check(ctl, &diff->plan, &diff->input.excluded, diff->input.prefix,
-                                c.present.revision);
+                                c.present.revision, false);
     if (exit == CTL_OK && ctl->output != OUTPUT_JSON && plan_size(&diff->plan) > 0)
         grid_flush(&c.grid);
     diff->revision = c.present.revision;

@@ -519,6 +519,16 @@ def test_an_exclusion_that_matches_no_key_allows_no_overwrite_and_no_delete(node
     apply(node, "typo/", "A=1", "--prune", "--exclude", "secrets", says="1 to delete")
 
 
+def test_a_misspelled_exclusion_lets_no_revert_bring_a_password_back(node):
+    apply(node, "gone/", '{"host": "1", "secrets": {"db": "leaked"}}')
+    start = str(node.ask("GET", "/revision").json()["revision"])
+    ctl(node, "del", "--prefix", "gone/")
+    ctl(node, "revert", "--revision", start, "--prefix", "gone/", "--exclude", "secret/", code=2, says="matches no key")
+    equal(values(node, "gone/"), {})
+    ctl(node, "revert", "--revision", start, "--prefix", "gone/", "--exclude", "secrets/")
+    equal(values(node, "gone/"), {b"gone/host": b"1"})
+
+
 def test_an_exclusion_in_the_wrong_form_lets_no_password_be_copied(node):
     for form in WRONG_FORMS:
         apply(node, "fresh/", '{"A": "1", "secrets": {"db": "1"}}', "--exclude", form.format("fresh/"), code=2,
