@@ -183,6 +183,18 @@ static bool lists_any_endpoint(const char *list, const struct client *client)
     return false;
 }
 
+/* Returns the exit code, and has said if no endpoint answers. */
+static int reach_cluster(struct client *client)
+{
+    struct call call = {0};
+    int exit;
+
+    client_keep_cluster(client);
+    exit = client_do(client, &call);
+    call_fini(&call);
+    return exit;
+}
+
 /* A shared address spares a put the round trip.  Names would not do, since many are the default. */
 int target_check_lock(struct ctl *ctl)
 {
@@ -194,7 +206,9 @@ int target_check_lock(struct ctl *ctl)
     if (endpoints == NULL || name == NULL || is_typed(&ctl->args) ||
         lists_any_endpoint(endpoints, &ctl->client))
         return CTL_OK;
-    client_try_identify_cluster(&ctl->client);
+    exit = reach_cluster(&ctl->client);
+    if (exit != CTL_OK)
+        return exit;
     if (identity[0] != '\0' && text_is(getenv(LOCK_IDENTITY), identity))
         return CTL_OK;
     target_describe(&target, ctl);

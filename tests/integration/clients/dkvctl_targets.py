@@ -275,6 +275,8 @@ def test_a_command_under_the_lock_of_another_cluster_must_name_its_own(prod, sta
     with Cluster(1, conf="[cluster]\nname = prod\n") as twin:
         errors = errors_of(f"dkvctl lock job -- env DKVCTL_ENDPOINTS={twin.nodes[0].url} dkvctl count", code=2)
         assert f"lock of cluster prod at {prod.url}" in errors, errors
+    errors = errors_of(f"dkvctl lock job -- env DKVCTL_ENDPOINTS={twin.nodes[0].url} dkvctl --timeout 1s count", code=6)
+    assert twin.nodes[0].url in errors and "lock" not in errors, errors
 
 
 class HidesNode(http.server.BaseHTTPRequestHandler):
