@@ -18,7 +18,6 @@ enum { KEPT_MAX = 7 };
 struct publication {
     const char *temporary, *path;
     struct buf *message;
-    int lock;
     struct kv_backup_info old;
     struct buf kept;
 };
@@ -70,6 +69,19 @@ static void describe_old(struct publication *p, const char *verb)
              p->path, verb, p->old.cluster, p->old.revision);
 }
 
+/* The directory may be writable without being readable, so a file in it names the file system. */
+static bool sync_file_system(const char *file)
+{
+    int fd = open(file, O_RDONLY | O_CLOEXEC), error;
+
+    if (fd < 0)
+        return false;
+    error = syncfs(fd) == 0 ? 0 : errno;
+    (void)close(fd);
+    errno = error;
+    return error == 0;
+}
+
 static int keep_and_replace(struct publication *p)
 {
     const char *kept;
@@ -88,7 +100,7 @@ static int keep_and_replace(struct publication *p)
     if (link(p->path, kept) != 0 && (errno == EEXIST || rename(p->path, kept) != 0))
         return fail(p, "keep another cluster's backup as", kept);
     /* The old file's new name must be on disk before its old name is taken. */
-    if (syncfs(p->lock) == 0 && rename(p->temporary, p->path) == 0) {
+    if (sync_file_system(p->temporary) && rename(p->temporary, p->path) == 0) {
         describe_old(p, "was");
         buf_addf(p->message, "; it is kept as %s until you remove it", kept);
         return 0;
@@ -135,7 +147,7 @@ static int take_lock(const char *name)
         int fd = open(name, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
         struct stat held, named;
 
-        /* A file system without locks still takes backups. */
+        /* Neither another user's lock file nor a file system without locks may stop backups. */
         if (fd < 0 || flock(fd, LOCK_EX) != 0 || fstat(fd, &held) != 0)
             return fd;
         /* The last holder has removed the file that it had locked. */
@@ -149,16 +161,14 @@ int backup_publish(const char *temporary, const char *path, struct buf *message_
 {
     struct publication p = {.temporary = temporary, .path = path, .message = message_out};
     struct buf lock_name = {0};
-    int error;
+    int error, lock;
 
     buf_addf(&lock_name, "%s.part-lock", path);
-    p.lock = take_lock(buf_to_text(&lock_name));
-    if (p.lock < 0) {
-        error = fail(&p, "create", buf_to_text(&lock_name));
-    } else {
-        error = replace(&p);
+    lock = take_lock(buf_to_text(&lock_name));
+    error = replace(&p);
+    if (lock >= 0) {
         (void)unlink(buf_to_text(&lock_name));
-        (void)close(p.lock);
+        (void)close(lock);
     }
     buf_fini(&lock_name);
     buf_fini(&p.kept);

@@ -264,6 +264,19 @@ def test_no_failure_and_no_second_job_loses_the_backup_of_another_cluster():
         assert any(b"only-in-the-first" in content for content in files_beside(path).values())
 
 
+def test_a_lock_file_that_cannot_be_opened_stops_no_save():
+    with Cluster(1) as first, Cluster(1) as second:
+        path = save(first.nodes[0])
+        lock = path.with_name("backup.part-lock")
+        # Unlike another user's file, a link cannot be opened even by root.
+        lock.symlink_to("absent")
+        expect(dkvctl(second.nodes[0], "snapshot", "save", path), 0, "kept-1")
+        lock.unlink()
+        lock.touch()
+        save(second.nodes[0], path)
+        equal(sorted(files_beside(path)), ["backup", "backup.kept-1"])
+
+
 def test_a_forgotten_source_does_not_beat_the_archive():
     source = Archive()
     with Cluster(1, conf=source.conf()) as first:
