@@ -157,13 +157,11 @@ static void finish_lock(struct service_op *op, int status)
 {
     struct service_backup *backup = op->compound;
 
-    if (status == DKV_ENOENT) {
+    if (status == DKV_ENOENT)
         (void)snprintf(backup->request.why, sizeof(backup->request.why),
                        "the lock that this restore runs under is not held with the fencing token "
                        "%llu; it was released, overwritten or expired",
                        (unsigned long long)backup->fence);
-        status = BACKUP_EREFUSED;
-    }
     /* A read that has timed out leaves no doubt about the restore. */
     service__call_done(&backup->done, op, status == DKV_EUNCERTAIN ? DKV_EUNAVAIL : status);
 }

@@ -39,7 +39,7 @@ void service_backup_read_file(struct service_op *op, struct service_backup *back
                               service_done_fn *done);
 
 /* Before the first piece: completes request.lock, of which the front end has set the key and later
- * frees all.  BACKUP_EREFUSED, with request.why: that key is no lock with this fencing token. */
+ * frees all.  DKV_ENOENT with request.why, here or for a piece: the lock cannot be kept. */
 void service_restore_keep_lock(struct service_op *op, struct service_backup *backup, uint64_t fence,
                                service_done_fn *done);
 /* Takes the next piece of a file from request.data. The last one, which may be empty, ends when the

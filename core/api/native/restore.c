@@ -75,6 +75,14 @@ static void reply_restored(struct call *call, const struct request_backup *resul
     reply_json(call, with_counts(body, &result->restored));
 }
 
+static void reply_failure(struct call *call, const struct request_backup *request, int status)
+{
+    if (status == DKV_ENOENT && request->lock.key.len > 0)
+        reply_problem(call, &problem_condition, "%s", request->why);
+    else
+        snapshot_reply_status(call, status, request->why);
+}
+
 static void read_body(struct http_request *request);
 
 static void on_written(struct service_op *op, int status)
@@ -88,7 +96,7 @@ static void on_written(struct service_op *op, int status)
     if (status != DKV_OK && u->backup.is_open)
         abort_session(call);
     else if (status != DKV_OK)
-        snapshot_reply_status(call, status, u->backup.request.why);
+        reply_failure(call, &u->backup.request, status);
     else if (!u->backup.is_open)
         reply_restored(call, &u->backup.request);
     else
@@ -182,7 +190,7 @@ static void on_lock_found(struct service_op *op, int status)
     if (status == DKV_OK)
         write_piece(call, false);
     else
-        snapshot_reply_status(call, status, u->backup.request.why);
+        reply_failure(call, &u->backup.request, status);
 }
 
 void snapshot_restore(struct call *call)

@@ -86,7 +86,7 @@ static int check_locks(struct backup_saver *s, bool is_at_end)
     const struct buf *lock = &s->source.export.lock;
 
     if (is_at_end && s->kept.lease != 0 && !s->source.export.has_kept)
-        return dkv_error_set(&s->err, BACKUP_EREFUSED,
+        return dkv_error_set(&s->err, SERVICE_ELOCK_GONE,
                              "the lock that this restore runs under has ended meanwhile");
     /* Such a key may be a lock too, as the leader key of Patroni is. */
     if (lock->len == 0 && s->source.export.granted_lease != 0)

@@ -78,8 +78,8 @@ def test_a_restore_is_refused_while_a_lock_is_held():
 
 
 @contextlib.contextmanager
-def job(node, name):
-    """Yields a shell that runs under the lock, which has to end well."""
+def job(node, name, code=0):
+    """Yields a shell that runs under the lock, which has to end with that code."""
     process = subprocess.Popen([BUILDDIR + "/dkvctl", "lock", "--ttl", "4m", name, "--", "sh"], text=True,
                                env={**os.environ, "DKVCTL_ENDPOINTS": node.url, "DKVCTL_TIMEOUT": "2m"},
                                stdin=subprocess.PIPE, stdout=subprocess.PIPE)
@@ -96,7 +96,7 @@ def job(node, name):
         yield under_lock
     finally:
         process.communicate("")
-    equal(process.returncode, 0)
+    equal(process.returncode, code)
 
 
 def lock_of(node, name):
@@ -153,9 +153,9 @@ def test_a_restore_keeps_only_a_lock_that_its_client_holds():
         fence = node.ask_settled("POST", "/lock/job?ttl=1h", "").json()["fence"]
         data = node.ask_settled("PUT", "/kv/session?ttl=1h", "").headers["etag"].strip('"')
         for query, status in (("keep_lock=job", 400), (f"fence={fence}", 400), (f"keep_lock=%00l&fence={fence}", 400),
-                              (f"keep_lock=job&fence={fence + 1}&locks=end", 409),
-                              (f"keep_lock=absent&fence={fence}&locks=end", 409),
-                              (f"keep_lock=session&fence={data}&locks=end", 409)):
+                              (f"keep_lock=job&fence={fence + 1}&locks=end", 412),
+                              (f"keep_lock=absent&fence={fence}&locks=end", 412),
+                              (f"keep_lock=session&fence={data}&locks=end", 412)):
             equal(node.ask_settled("PUT", "/snapshot?" + query, backup.read_bytes()).status, status, query)
         path = f"/snapshot?keep_lock=job&fence={fence}"
         equal(node.ask_settled("PUT", path, backup.read_bytes()[:-1]).status, 400)
@@ -163,6 +163,29 @@ def test_a_restore_keeps_only_a_lock_that_its_client_holds():
         answer = node.ask_settled("PUT", path, backup.read_bytes()).json()
         assert answer["backup"]["revision"] < fence and answer["keys"] == 2, answer
         equal(node.ask_settled("DELETE", f"/lock/job?fence={fence}").status, 204)
+
+
+def test_a_restore_that_cannot_keep_its_lock_goes_on_as_without_one():
+    restore = BUILDDIR + "/dkvctl", "snapshot", "restore", "--yes"
+    with Cluster(1) as cluster:
+        node = cluster.nodes[0]
+        node.put("price", "saved")
+        backup = save(node)
+        node.ask_settled("DELETE", "/kv/price")
+        with job(node, "price", FAILED) as run:
+            assert "Kept" not in expect(run(*restore, "--end-locks", backup), 0, "permanent key")
+        equal(node.get("price"), b"saved")
+
+        node.put("price", "changed")
+        with job(node, "refresh", FAILED) as run:
+            run("true")
+            node.ask_settled("DELETE", "/kv/refresh")
+            node.ask_settled("POST", "/lock/refresh?ttl=1h", "the next job")
+            expect(run(*restore, backup), FAILED, "is not held", "--end-locks")
+            node.ask_settled("DELETE", "/kv/refresh")
+            equal(node.get("price"), b"changed")
+            expect(run(*restore, backup), 0, "is not held")
+        equal((node.get("price"), node.get("refresh")), (b"saved", None))
 
 
 def test_a_restore_is_refused_while_a_granted_lease_has_keys():

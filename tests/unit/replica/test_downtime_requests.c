@@ -518,7 +518,7 @@ static void test_a_restore_brings_back_no_lock_that_has_ended_meanwhile(void **s
     assert_int_equal(run_op(all, leader, revoke_of(OF_LOCK)), DKV_OK);
     put_keys(leader, OF_LOCK, 1, true);
     all->drops[FRAME_RESTORE_ORDER] = false;
-    assert_int_equal(restores_await(all, &c), BACKUP_EREFUSED);
+    assert_int_equal(restores_await(all, &c), DKV_ENOENT);
     assert_non_null(strstr(c.request.why, "has ended meanwhile"));
     kv_kept_lock_fini(&c.request.lock);
     buf_fini(&file);
