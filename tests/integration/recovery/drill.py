@@ -22,7 +22,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from drill_operator import Operator
-from drill_site import DKVCTL, BundledSite, HandWrittenSite, run, until_done
+from drill_site import DKVCTL, BundledSite, HandWrittenSite, run, until_done, write
 from nodes import WORK, Tap, end_strictly, equal, is_sanitized, wait_for
 
 LOSSES = "stopped", "minority", "majority", "disks", "disks+machine", "volume"
@@ -81,6 +81,16 @@ def keys_of_backup(path):
     return keys_in(run(DKVCTL, "snapshot", "export", path, codes=(0, 3)))
 
 
+def copy_newest_backup(source, target):
+    """Returns False if a node has removed that file meanwhile."""
+    try:
+        for path in sorted(source.glob("*.backup"))[-1:]:
+            shutil.copy(path, target)
+    except FileNotFoundError:
+        return False
+    return True
+
+
 class Drill:
     def __init__(self, name, setup, loss):
         self.random = random.Random(f"{SEED} {name}")
@@ -103,10 +113,10 @@ class Drill:
     def write(self):
         """Returns the revision, once every node that runs has applied it."""
         key = f"key{next(self.numbers)}"
-        revision = json.loads(self.site.ctl("put", key, "value", "-o", "json"))["revision"]
+        revision = int(self.site.ask(self.site.running()[0], "PUT", "/kv/" + key, "value").headers["ETag"].strip('"'))
         self.written.add(key)
         for machine in self.site.running():
-            self.site.ctl("get", key, machines=[machine])
+            self.site.ask(machine, "GET", "/kv/" + key)
             machine.keys = set(self.written)
         return revision
 
@@ -216,11 +226,7 @@ class Drill:
         copies = Path(tempfile.mkdtemp(prefix="backups", dir=".")).absolute()
         shutil.copy(self.nightly, copies)
         for machine in self.machines:
-            for path in sorted(machine.backup_dir().glob("*.backup"), key=lambda path: path.name)[-2:]:
-                try:
-                    shutil.copy(path, copies)
-                except FileNotFoundError:
-                    assert machine.process
+            wait_for(lambda: copy_newest_backup(machine.backup_dir(), copies))
         return sorted(copies.iterdir())
 
     def survive(self, loss):
@@ -235,14 +241,13 @@ class Drill:
         self.written = self.present_keys()
         equal(surviving - self.written, set(), "these writes had survived, and are lost")
         if self.site.setup.tokens:
-            self.site.ctl("--token-file=app.token", "get", "key0")
+            self.site.ask(self.machines[0], "GET", "/kv/key0", token_file="app.token")
         self.live_a_day()
 
     def run(self):
         self.site.begin()
         if self.site.setup.tokens:
-            Path("app.token").touch(0o600)
-            Path("app.token").write_text(self.site.ctl("token", "create", "app", "allow read *"))
+            write(self.site.prod / "app.token", self.site.ctl("token", "create", "app", "allow read *"))
         self.live_a_day()
         for loss in self.losses:
             self.survive(loss)

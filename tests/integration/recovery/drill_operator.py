@@ -3,6 +3,7 @@
 The guide's blocks run as they are written, with the paths of the drill's machine. A step in prose is taken only if
 its section has the words for it. The operator knows which disks and machines are lost, but not what they held.
 """
+import functools
 import os
 import re
 import shlex
@@ -48,6 +49,7 @@ ALL_LOST, MAJORITY_LOST, DISK_LOST, SET_ASIDE = map(
     Section, ("All nodes are lost", "A majority is lost", "A disk is lost", "Set data aside"))
 
 
+@functools.cache
 def revision_of(backup):
     return int(run(DKVCTL, "snapshot", "verify", backup, "-o", "raw").split()[0])
 

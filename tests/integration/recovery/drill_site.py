@@ -2,11 +2,15 @@
 
 Each machine is a directory below the current one, and an address in the drill's own network namespace.
 """
+import contextlib
+import functools
+import http.client
 import os
 import secrets
 import shutil
 import signal
 import socket
+import ssl
 import subprocess
 import tempfile
 from pathlib import Path
@@ -187,6 +191,27 @@ class Site:
 
     def ctl(self, *words, machines=None):
         return until_done(*self.ctl_command(machines), *words)
+
+    @functools.cached_property
+    def tls_context(self):
+        return ssl.create_default_context(cafile=self.prod / "ca/ca.pem")
+
+    def ask(self, machine, method, path, body=None, token_file="root.token"):
+        """Gives the response, once the node has a leader. Starting dkvctl would take most of a drill's CPU time."""
+        headers = {}
+        if self.setup.tokens:
+            headers["Authorization"] = "Bearer " + (self.prod / token_file).read_text().strip()
+
+        def answer():
+            link = http.client.HTTPSConnection(machine.host, 8500, timeout=PATIENCE_S, context=self.tls_context) \
+                if self.setup.tls else http.client.HTTPConnection(machine.host, 8500, timeout=PATIENCE_S)
+            with contextlib.closing(link):
+                link.request(method, path, body, headers)
+                response = link.getresponse()
+                text = response.read()
+            assert response.status in (200, 201, 204, 503, 504), (machine.name, method, path, text)
+            return response.status < 300 and response
+        return wait_for(answer, f"an answer of {machine.name}")
 
     def await_ports(self):
         wait_for(lambda: all(machine.has_started() for machine in self.running()), "the start of the nodes")
