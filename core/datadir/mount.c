@@ -15,6 +15,7 @@
 
 #include "base/error.h"
 #include "base/file.h"
+#include "common/denied.h"
 #include "datadir/internal.h"
 
 /* A line of /proc/self/mountinfo.  Its "/" is empty here, so that paths can be joined. */
@@ -182,7 +183,7 @@ bool mount_is_awaited(const char *path, bool *was_missing, struct dkv_error *why
 
 #define PLACE_PREFIX "PLACE-"
 
-enum { PLACE_TEXT_SIZE = PATH_MAX + 32 };
+enum { PLACE_TEXT_SIZE = PATH_MAX + 32, MISSING_STEPS_MAX = 256 };
 
 struct place_name {
     char text[sizeof(PLACE_PREFIX) + 16];
@@ -206,12 +207,52 @@ struct mount_path mount_parent_of(const char *path)
     return parent;
 }
 
+/* Replaces a symbolic link by its target.  False for any other path. */
+static bool follow_link(struct mount_path *path)
+{
+    const struct mount_path parent = mount_parent_of(path->text);
+    char target[PATH_MAX] = "";
+    size_t len = strlen(path->text);
+
+    while (len > 1 && path->text[len - 1] == '/')
+        path->text[--len] = '\0';
+    return readlink(path->text, target, sizeof(target) - 1) > 0 &&
+           snprintf(path->text, sizeof(path->text), "%s%s%s", target[0] == '/' ? "" : parent.text,
+                    target[0] == '/' ? "" : "/", target) < PATH_MAX;
+}
+
+/* Returns the directory that a missing path needs first, which may lie behind a dangling link. */
+static struct mount_path first_missing(const char *path)
+{
+    struct mount_path missing;
+
+    (void)snprintf(missing.text, sizeof(missing.text), "%s", path);
+    for (int step = 0; step < MISSING_STEPS_MAX; step++) {
+        if (follow_link(&missing))
+            continue;
+        if (!is_missing(mount_parent_of(missing.text).text))
+            break;
+        missing = mount_parent_of(missing.text);
+    }
+    return missing;
+}
+
+/* Returns the path, or if that is missing, the last directory on the way to it. */
+static struct mount_path last_existing(const char *path)
+{
+    struct mount_path existing;
+
+    if (is_missing(path))
+        return mount_parent_of(first_missing(path).text);
+    (void)snprintf(existing.text, sizeof(existing.text), "%s", path);
+    return existing;
+}
+
 /* Returns the mount point of the volume that holds the path, or would hold it once it is created. */
 static struct mount_path find_point(const char *path)
 {
-    struct mount_path existing, point;
+    struct mount_path existing = last_existing(path), point;
 
-    (void)snprintf(existing.text, sizeof(existing.text), "%s", path);
     while (realpath(existing.text, point.text) == NULL) {
         if (strlen(existing.text) <= 1)
             return (struct mount_path){"/"};
@@ -234,11 +275,11 @@ struct volume {
 static enum volume_state judge_by_inode(const char *path, const char *noted)
 {
     struct stat facts;
-    bool is_there = stat(path, &facts) == 0;
 
-    if (mount_is_at(is_there ? path : mount_parent_of(path).text))
+    if (mount_is_at(last_existing(path).text))
         return VOLUME_MOUNTED;
-    return is_there && facts.st_ino == strtoull(noted, NULL, 10) ? VOLUME_NONE : VOLUME_ABSENT;
+    return stat(path, &facts) == 0 && facts.st_ino == strtoull(noted, NULL, 10) ? VOLUME_NONE
+                                                                                : VOLUME_ABSENT;
 }
 
 /* Without its volume, a path leads to the file system that has the noted mount point. */
@@ -288,15 +329,31 @@ void mount_note_place(struct fs *fs, const char *data_dir, const char *path)
         (void)datadir__write_text(fs, name_of(path).text, present);
 }
 
+/* A new file system belongs to root, and the directory's user would report only a missing parent. */
+static bool cannot_be_made(const char *path, struct dkv_error *why)
+{
+    const struct mount_path existing = last_existing(path);
+
+    if (!is_missing(path) || access(existing.text, W_OK | X_OK) == 0)
+        return false;
+    (void)dkv_error_set(why, DKV_EUNAVAIL, "create %s on its volume: %s", path,
+                        denied_explain(path, W_OK | X_OK, errno).text);
+    return true;
+}
+
 bool mount_place_is_lost(const char *data_dir, const char *path, struct dkv_error *why)
 {
+    enum volume_state state;
+
     /* The caller explains a directory that it may not read. */
-    if (mount_has_files(path) || (access(path, R_OK) != 0 && errno != ENOENT) ||
-        read_volume(data_dir, path).state != VOLUME_ABSENT)
+    if (mount_has_files(path) || (access(path, R_OK) != 0 && errno != ENOENT))
         return false;
+    state = read_volume(data_dir, path).state;
+    if (state != VOLUME_ABSENT)
+        return state == VOLUME_MOUNTED && cannot_be_made(path, why);
     (void)dkv_error_set(why, DKV_EUNAVAIL,
-                        "%s was on a volume that is not mounted now; mount it or a new one, or to "
-                        "go on without a volume, remove %s/%s",
+                        "%s was on a volume that is not mounted now; mount one, or to do without, "
+                        "remove %s/%s",
                         path, data_dir, name_of(path).text);
     return true;
 }
@@ -320,18 +377,42 @@ bool mount_place_has_volume(const char *data_dir, const char *path)
     return read_volume(data_dir, path).state == VOLUME_MOUNTED;
 }
 
-static void make_directories(const char *path)
+bool mount_place_will_be_made(const char *data_dir, const char *path)
 {
-    if (mkdir(path, 0700) == 0 || errno != ENOENT || strlen(path) <= 1)
-        return;
-    make_directories(mount_parent_of(path).text);
-    (void)mkdir(path, 0700);
+    return is_missing(path) && mount_place_has_volume(data_dir, path);
+}
+
+/* A plugin syncs the parent only of a directory that it has created itself. */
+static bool make_durably(const char *path)
+{
+    int parent = open(mount_parent_of(path).text, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool is_made = mkdir(path, 0700) == 0;
+
+    if (parent >= 0) {
+        (void)fsync(parent);
+        (void)close(parent);
+    }
+    return is_made;
 }
 
 void mount_make_place(const char *data_dir, const char *path)
 {
-    if (is_missing(path) && mount_place_has_volume(data_dir, path))
-        make_directories(path);
+    struct fs *fs;
+
+    if (!mount_place_will_be_made(data_dir, path))
+        return;
+    /* A file of version 1 would take the new, empty directory for one below an absent volume. */
+    if (fs_posix_open(data_dir, &fs, &(struct dkv_error){0}) == DKV_OK) {
+        mount_note_place(fs, data_dir, path);
+        fs->ops->free(fs);
+    }
+    while (is_missing(path) && make_durably(first_missing(path).text))
+        continue;
+}
+
+void mount_forget_place(struct fs *fs, const char *path)
+{
+    (void)fs->ops->remove(fs, name_of(path).text);
 }
 
 static enum file_fate fate_of_place(const void *ctx, const char *name)

@@ -35,14 +35,17 @@ bool mount_contains(const char *dir, const char *path);
 /* Remembers the directory's volume.  A full disk must stop nothing, so errors are left to the next call. */
 void mount_note_place(struct fs *fs, const char *data_dir, const char *path);
 /* True, with the reason and the remedies in `why`, if the directory has no files, and its volume is
- * not mounted. */
+ * not mounted, or does not let this user create it. */
 bool mount_place_is_lost(const char *data_dir, const char *path, struct dkv_error *why);
 /* The same for the directory of a file, if that is missing or was the mount point.  "" is no file. */
 bool mount_file_is_lost(const char *data_dir, const char *file, struct dkv_error *why);
 /* Whether the directory was on a volume, and one is mounted there. */
 bool mount_place_has_volume(const char *data_dir, const char *path);
-/* Creates such a directory with its parents, which a new volume lacks.  Its user reports a failure. */
+/* Whether such a directory is missing, as on a new volume. */
+bool mount_place_will_be_made(const char *data_dir, const char *path);
+/* Creates it then, with its parents and behind any links.  Its user reports a failure. */
 void mount_make_place(const char *data_dir, const char *path);
+void mount_forget_place(struct fs *fs, const char *path);
 /* Forgets all but these directories, which end with NULL. */
 void mount_keep_places(struct fs *fs, const char *const *paths);
 

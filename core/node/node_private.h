@@ -115,6 +115,7 @@ struct node {
     struct datadir *datadir;    /* NULL with --dev */
     const char *corrupted_file; /* A state file that the start found corrupted, or NULL. */
     char *backup_dir;
+    bool had_empty_backup_dir;
     struct archive_host archive;
     uint64_t archive_bucket, archive_location; /* for the file ARCHIVE */
     struct state_file archive_file;            /* The replica schedules its writes. */

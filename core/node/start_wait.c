@@ -7,6 +7,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "datadir/mount.h"
+#include "datadir/ownership.h"
 #include "node/node_private.h"
 #include "os/addresses.h"
 #include "os/notify.h"
@@ -125,8 +126,11 @@ static void make_places(const struct conf *conf)
 {
     const struct settings *s = conf_settings(conf);
     const struct conf_folder *folder;
+    struct stat facts;
 
-    if (conf_failed(conf) || s->dev)
+    /* The service's user could not enter what a mistaken start as root creates. */
+    if (conf_failed(conf) || s->dev || stat(s->node.data_dir, &facts) != 0 ||
+        !ownership_allows(s->node.data_dir, &facts, &(struct dkv_error){0}))
         return;
     mount_make_place(s->node.data_dir, mount_parent_of(s->log.file).text);
     for (size_t i = 0; (folder = conf_folder_at(conf, i)) != NULL; i++)

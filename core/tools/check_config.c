@@ -103,14 +103,14 @@ static void check_log_file(struct conf *conf)
     const char *path = s->log.file;
     int error = path == NULL || path[0] == '\0' ? 0 : ownership_probe(path, W_OK);
 
-    if (error == ENOENT && mount_place_has_volume(s->node.data_dir, mount_parent_of(path).text))
+    if (error == ENOENT && mount_place_will_be_made(s->node.data_dir, mount_parent_of(path).text))
         return;
     if (error != 0)
         conf_error(conf, conf_origin(conf, "log.file"), "log.file: open %s: %s", path,
                    denied_explain(path, W_OK, error).text);
 }
 
-/* The start creates node.data_dir, its directory store, and the directories that a new volume lacks. */
+/* The start creates node.data_dir and its directory store before it opens the storage. */
 static bool has_parent_at_start(const struct settings *s, const char *path)
 {
     size_t len = strlen(s->node.data_dir);
@@ -123,18 +123,20 @@ static bool has_parent_at_start(const struct settings *s, const char *path)
     has_parent = !s->dev && strncmp(parent, s->node.data_dir, len) == 0 &&
                  (parent[len] == '\0' || strcmp(parent + len, "/store") == 0);
     free(copy);
-    return has_parent || mount_place_has_volume(s->node.data_dir, path);
+    return has_parent;
 }
 
 static void check_folders(struct conf *conf)
 {
+    const struct settings *s = conf_settings(conf);
     const struct conf_folder *folder;
 
     for (size_t i = 0; (folder = conf_folder_at(conf, i)) != NULL; i++) {
         const struct conf_item *item = &folder->entry->items[0];
         int error = ownership_probe(item->text, R_OK | W_OK | X_OK);
 
-        if (error == 0 || (error == ENOENT && has_parent_at_start(conf_settings(conf), item->text)))
+        if (error == 0 || (error == ENOENT && has_parent_at_start(s, item->text)) ||
+            mount_place_will_be_made(s->node.data_dir, item->text))
             continue;
         conf_file_error(conf, &item->origin, DKV_EINVAL, "%s \"%s\": %s: %s: %s%s",
                         folder->section->kind, folder->section->name, folder->entry->key,

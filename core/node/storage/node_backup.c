@@ -1,4 +1,5 @@
-/* The daemon's side of replica/backup/host.h. It uses only what stays fixed while the node runs. */
+/* The daemon's side of replica/backup/host.h. It uses only what stays fixed while the node runs, and
+ * had_empty_backup_dir. */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -43,22 +44,31 @@ char *node__backup_dir(const struct settings *settings)
  * time.  One thread at a time calls this. */
 static int open_dir(void *ctx, struct fs **fs_out, uint64_t *id_out, struct dkv_error *err)
 {
-    const struct node *n = ctx;
+    struct node *n = ctx;
     const char *path = n->backup_dir, *data_dir = n->settings->node.data_dir;
+    bool has_files = mount_has_files(path);
+    /* A new volume at the parent will do, wherever the last one was mounted. */
+    bool is_new_volume = access(path, F_OK) != 0 && mount_is_at(mount_parent_of(path).text);
+    /* An empty directory is not remembered, and may have vanished with its volume. */
+    bool may_create = !n->had_empty_backup_dir || is_new_volume;
     struct stat facts;
 
-    if (!mount_has_files(path) &&
+    if (!has_files && !is_new_volume &&
         (mount_place_is_lost(data_dir, path, err) || mount_is_in_fstab_only(path, err))) {
+        n->had_empty_backup_dir = false;
         err->status = DKV_EIO;
         return dkv_error_wrap(err, "backup.dir");
     }
     mount_make_place(data_dir, path);
-    if ((mkdir(path, 0700) != 0 && errno != EEXIST) || access(path, W_OK | X_OK) != 0 ||
-        stat(path, &facts) != 0)
+    if ((may_create && mkdir(path, 0700) != 0 && errno != EEXIST) ||
+        access(path, W_OK | X_OK) != 0 || stat(path, &facts) != 0)
         return dkv_error_set(err, DKV_EIO, "backup.dir %s: %s", path,
                              errno == ENOENT ? "No such file or directory; mount or create it"
                                              : denied_explain(path, W_OK | X_OK, errno).text);
-    if (n->datadir != NULL)
+    n->had_empty_backup_dir = !has_files;
+    if (n->datadir != NULL && is_new_volume)
+        mount_forget_place(datadir_fs(n->datadir), path);
+    if (n->datadir != NULL && (has_files || is_new_volume))
         mount_note_place(datadir_fs(n->datadir), data_dir, path);
     *id_out = (uint64_t)facts.st_dev << 32 ^ (uint64_t)facts.st_ino;
     return fs_posix_open(path, fs_out, err);

@@ -109,6 +109,7 @@ static void succeed(struct replica *r)
 
     s->phase = SCHEDULE_IDLE;
     s->listed = s->saver.folder;
+    s->list_us = 0; /* The host remembers a directory once it finds files there. */
     s->view = (struct backup_view){.result = VIEW_BACKUP_OK, .success_s = info->time_s};
     saver__path(r, s->saver.name, s->view.file);
     log_info("snapshot", "backup.saved", "saved scheduled backup", LOG_STR("file", s->view.file),

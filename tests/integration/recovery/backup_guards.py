@@ -9,7 +9,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from buckets import Archive, dkvctl, expect, flush, new_directory, new_file
+from buckets import Archive, dkvctl, expect, flush, new_directory, new_file, run
 from mixed_cluster import log_of
 from nodes import BUILDDIR, PATIENCE_S, SRCDIR, Cluster, Tap, equal, tests_of, wait_for
 
@@ -603,21 +603,112 @@ def test_a_single_node_serves_no_empty_store_from_a_new_volume():
             equal(node.get("key"), b"value")
 
 
-def test_a_volume_that_release_0_11_has_noted():
+def on_volume(point):
+    """Returns a cluster that names its storage, backups and log by links to directories below the point."""
+    links = new_directory()
+    (links / "store").symlink_to(point / "dkv/store")
+    (links / "backups").symlink_to(os.path.relpath(point / "backups", links) + "/")
+    (links / "volume").symlink_to(point / "var")
+    for name in "dkv/store", "backups", "var/log":
+        os.makedirs(point / name)
+    return Cluster(1, "lmdb", f'[storage "lmdb"]\npath = {links}/store\n[log]\nfile = {links}/volume/log/dkv.log\n'
+                   f"[backup]\ndir = {links}/backups/\ninterval = 1h\n")
+
+
+def check_config(node):
+    return run(os.environ["TEST_DKVD"], "--config", node.path + ".conf", "--check-config")
+
+
+def test_links_lead_to_a_new_volume():
     point = new_directory()
-    cluster = Cluster(1, "lmdb", f'[storage "lmdb"]\npath = {point}/lmdb\n')
-    node = cluster.nodes[0]
     with contextlib.ExitStack() as stack:
         with new_volume(point):
-            stack.enter_context(cluster)
+            cluster = stack.enter_context(on_volume(point))
+            node = cluster.nodes[0]
             node.put("key", "value")
+            wait_for(lambda: backup_of(node)["file"], "the first backup")
             node.stop()
-            [place] = Path(node.path).glob("PLACE-*")
-            place.write_text(f"1 {os.stat(point / 'lmdb').st_ino} {point}/lmdb\n")
-        equal(assert_awaits_volume(node, point / "lmdb"), str(place))
+        assert_awaits_volume(node, "/volume/log")
+        equal(os.listdir(point), [])
+        node.stop()
         with new_volume(point):
+            expect(check_config(node), 0)
             cluster.start()
             equal(node.get("key"), b"value")
+            for name in "dkv/store/data.mdb", "backups/*.backup", "var/log/dkv.log":
+                wait_for(lambda: list(point.glob(name)), name)
+
+
+def test_a_new_volume_that_cannot_be_written_is_named():
+    point = new_directory()
+    with contextlib.ExitStack() as stack:
+        with new_volume(point):
+            cluster = stack.enter_context(on_volume(point))
+            node = cluster.nodes[0]
+            wait_for(lambda: backup_of(node)["file"], "the first backup")
+        with new_volume(point):
+            subprocess.run(["mount", "-o", "remount,bind,ro", point], check=True)
+            wait_for(lambda: "mount it writable" in (backup_of(node)["error"] or ""), "the cause")
+            node.stop()
+            expect(check_config(node), 0, "a start would wait", "mount it writable")
+            node.start()
+            wait_for(lambda: "mount it writable" in log_of(node), "the wait")
+            subprocess.run(["mount", "-o", "remount,bind,rw", point], check=True)
+            cluster.start()
+
+
+def root_leaves_nothing_on_the_new_volume_of_another_user():
+    point = new_directory()
+    with new_volume(point), on_volume(point) as cluster:
+        node = cluster.nodes[0]
+    subprocess.run(["chown", "-R", "65534", node.path], check=True)
+    with new_volume(point):
+        node.start()
+        assert node.process.wait(PATIENCE_S) != 0
+        equal(os.listdir(point), ["lost+found"])
+
+
+def test_a_directory_is_remembered_from_its_first_backup():
+    point = new_directory()
+    with contextlib.ExitStack() as stack:
+        with new_volume(point):
+            cluster = stack.enter_context(Cluster(1, conf=f"[backup]\ndir = {point}\n"))
+            node = cluster.nodes[0]
+            backup = save(node)
+        expect(dkvctl(node, "snapshot", "restore", "--yes", backup), 0)
+        for file in point.iterdir():
+            file.unlink()
+        with new_volume(point):
+            expect(dkvctl(node, "snapshot", "restore", "--yes", backup), 0)
+            wait_for(lambda: any(str(point) in place.read_text() for place in Path(node.path).glob("PLACE-*[0-9a-f]")))
+        assert b"not mounted now" in node.ask("PUT", "/snapshot", backup.read_bytes()).body
+
+
+def test_a_directory_without_backups_is_not_made_again_below_its_volume():
+    point = new_directory()
+    with contextlib.ExitStack() as stack:
+        with new_volume(point):
+            (point / "dkv").mkdir()
+            node = stack.enter_context(Cluster(1, conf=f"[backup]\ndir = {point}/dkv\n")).nodes[0]
+            save(node)
+        wait_for(lambda: backup_of(node)["error"], "the refusal")
+        equal(os.listdir(point), [])
+        with new_volume(point):
+            wait_for((point / "dkv").exists, "the directory on a new volume")
+
+
+def test_backups_go_to_a_new_volume_at_the_parent_of_the_old_one():
+    backups = new_directory() / "backups"
+    backups.mkdir()
+    with contextlib.ExitStack() as stack:
+        with new_volume(backups):
+            node = stack.enter_context(Cluster(1, conf=f"[backup]\ndir = {backups}\ninterval = 1h\n")).nodes[0]
+            wait_for(lambda: backup_of(node)["file"], "the first backup")
+        wait_for(lambda: backup_of(node)["error"], "the refusal")
+        with new_volume(backups.parent):
+            wait_for(lambda: list(backups.glob("*.backup")), "a backup on the new volume")
+        wait_for(lambda: backup_of(node)["error"], "the refusal without the new volume")
+        equal(os.listdir(backups), [])
 
 
 def test_a_save_fails_if_its_directory_cannot_be_synced():
@@ -655,4 +746,7 @@ def test_a_purge_fails_while_a_backup_may_have_the_secret():
 tap = Tap()
 for test in tests_of(dict(globals())):
     tap.run(test)
+# A user namespace that maps only root has no other user.
+if Path("/proc/self/uid_map").read_text().split()[2] != "1":
+    tap.run(root_leaves_nothing_on_the_new_volume_of_another_user)
 tap.finish()
