@@ -15,7 +15,6 @@
 #include "replica/space.h"
 
 enum {
-    RECENT_US = 3 * 1000 * 1000,  /* nodes call each other at least once a second */
     FORGET_US = 30 * 1000 * 1000, /* so long a rival is shown after the last contact */
     STALL_US = 500 * 1000,        /* an idle loop turns more often */
     PROBES_US = 1500 * 1000,      /* Every running peer repeats its probe within this time. */

@@ -3,6 +3,7 @@
 Clusters that only share an address are no such case."""
 # needs: plugin:lmdb
 # stages: gcc full:asan
+from buckets import dkvctl, expect, new_directory
 from lone_lib import Singles, conflict, expect_advice, expect_fence, expect_one_cluster, expect_wait, let_in
 from mixed_cluster import log_of
 from nodes import Cluster, Tap, equal, tests_of, wait_for
@@ -79,13 +80,12 @@ def expect_both_serve(caller: Cluster, callee: Cluster) -> None:
 
 
 def test_a_new_cluster_takes_the_address_of_a_dead_member() -> None:
-    for old_count, new_count in (3, 1), (5, 3):
-        with Cluster(old_count) as old:
-            old.nodes[0].kill()
-            new = Cluster(new_count)
-            set_address(new, 0, old.nodes[0].peer)
-            with new:
-                expect_both_serve(old, new)
+    with Cluster(3) as old:
+        old.nodes[0].kill()
+        new = Cluster(2)
+        set_address(new, 0, old.nodes[0].peer)
+        with new:
+            expect_both_serve(old, new)
 
 
 def test_an_older_cluster_moves_to_the_address_of_a_dead_member() -> None:
@@ -97,6 +97,40 @@ def test_an_older_cluster_moves_to_the_address_of_a_dead_member() -> None:
             node.stop()
         older.start()
         expect_both_serve(younger, older)
+
+
+def expect_no_second_cluster(count: int, wiped: int, added: int = 0, restores: bool = False) -> None:
+    """Wiped nodes keep their addresses, and list none of the others, which are alive after all."""
+    with Cluster(count, conf="[raft]\nelection_timeout = 1s\n") as old:
+        new, survivors = Cluster(wiped + added, conf=old.conf), old.nodes[wiped:]
+        old.nodes[0].put("key", "old")
+        if restores:
+            backup = new_directory() / "backup"
+            expect(dkvctl(old.nodes[0], "snapshot", "save", backup), 0)
+            new.conf += f"[backup]\nrestore_from = {backup}\n"
+        for index, node in enumerate(old.nodes[:wiped]):
+            node.kill()
+            set_address(new, index, node.peer)
+        for node in survivors:
+            node.pause()
+        with new:
+            for node in survivors:
+                node.resume()
+            for node in new.nodes:
+                expect_fence(node)
+            equal(survivors[0].get("key"), b"old")
+
+
+def test_one_wiped_node_of_three_is_fenced() -> None:
+    expect_no_second_cluster(3, wiped=1)
+
+
+def test_two_wiped_nodes_of_five_are_fenced() -> None:
+    expect_no_second_cluster(5, wiped=2)
+
+
+def test_a_cluster_from_a_backup_is_fenced_by_one_address() -> None:
+    expect_no_second_cluster(3, wiped=1, added=1, restores=True)
 
 
 tap = Tap()
