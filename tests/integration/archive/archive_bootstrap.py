@@ -1,10 +1,13 @@
-"""Empty nodes beside an archive with data recover it, or wait."""
+"""Empty nodes beside an archive with data recover it, or wait.
+
+Without arguments, only a sample runs, or with TEST_FULL all scenarios."""
 # needs: plugin:lmdb
-# stages: full:gcc full:asan
+# stages: gcc full:asan
 import os
 import re
 import shlex
 import shutil
+import sys
 from pathlib import Path
 
 from bundles import (DKVCTL, DKVD, admin, attempt, await_voters, bundle, init, install, run, run_tests, running,
@@ -334,4 +337,5 @@ def test_restore_no_is_renewed_only_by_an_identity():
     expect(Archive().dkvd("--check-config", pass_over="0" * 32), 0, "no effect without archive.restore = no")
 
 
-run_tests(globals())
+SAMPLE = test_restore_no_lets_a_backup_beat_the_archive_once, test_restore_no_passes_over_scheduled_backups_once
+run_tests(globals() if sys.argv[1:] or os.environ.get("TEST_FULL") else {test.__name__: test for test in SAMPLE})
