@@ -26,7 +26,7 @@ def test_status_names_the_setting_that_prevents_a_bootstrap() -> None:
         cluster.restart([unwritten], cluster.nodes)
         expect_advice(cluster.nodes, "Start dkvd on n1, n2 if", without="remove cluster.join")
         cluster.restart(new[:1], [unwritten], key="join")
-        expect_advice(cluster.nodes, "Start dkvd on n2 if", without="All nodes")
+        expect_advice(cluster.nodes, "Start dkvd on n2 if", without="All nodes answer")
         cluster.restart(new[1:], [unwritten], key="join")
         expect_advice(cluster.nodes, "remove cluster.join", without="Start")
         expect_advice([unwritten], "none has cluster.join", without="Start all")

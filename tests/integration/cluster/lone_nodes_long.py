@@ -64,7 +64,7 @@ def test_status_does_not_advise_starting_a_member_that_answers() -> None:
         lost.wipe()
         expect_advice(cluster.nodes, "Check that dkvd runs on n3", without="no contact")
         cluster.restart([lost], kept, key="join")
-        expect_advice(cluster.nodes, "dkvd runs on n3, but has no contact", without="Check that")
+        expect_advice(cluster.nodes, "n3 asks to join", without="Check that")
 
 
 def test_status_does_not_advise_starting_members_that_refuse_it() -> None:
