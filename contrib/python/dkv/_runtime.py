@@ -2,10 +2,9 @@
 from __future__ import annotations
 
 import abc
-import contextlib
 import socket
 import ssl
-from typing import Any, Callable, Coroutine, Iterator, TypeVar
+from typing import Any, Callable, Coroutine, TypeVar
 
 from ._job import Job
 from ._wait import Event
@@ -69,13 +68,15 @@ class Runtime(abc.ABC):
         """Runs it in the background, and sets `ended` however it ends."""
 
 
-@contextlib.contextmanager
-def listening(events: tuple[Event, ...], listener: Callable[[], object]) -> Iterator[bool]:
-    """Gives whether none of the events is set yet."""
+def listen(events: tuple[Event, ...], listener: Callable[[], object]) -> bool:
+    """Returns whether none of the events is set yet."""
+    must_wait = True
     for event in events:
         event.listeners.append(listener)
-    try:
-        yield not any(event.is_set for event in events)
-    finally:
-        for event in events:
-            event.listeners.remove(listener)
+        must_wait = must_wait and not event.is_set
+    return must_wait
+
+
+def stop_listening(events: tuple[Event, ...], listener: Callable[[], object]) -> None:
+    for event in events:
+        event.listeners.remove(listener)

@@ -7,20 +7,26 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
 import os
 import socket
 import ssl
 from typing import Any, Callable, Coroutine, TypeVar
+from weakref import WeakValueDictionary
 
 from ._job import Job
-from ._runtime import RECEIVE_BYTES, TIMEOUT_SECONDS_MAX, Runtime, Stream, Work, listening
+from ._runtime import RECEIVE_BYTES, TIMEOUT_SECONDS_MAX, Runtime, Stream, Work, listen, stop_listening
 from ._wait import Event, shut_down
 
 T = TypeVar("T")
 # A socket that always has data never suspends its reader, so that lets the other tasks run after this time.
 TURN_SECONDS_MAX = 0.005
+# A sleep ends at a multiple of this time.
+TICK_SECONDS = 0.005
 # A loop refers to its tasks only weakly.
 background: set[asyncio.Task[None]] = set()
+# A loop that is closed with sleeping tasks must not stay in memory.
+ticks: WeakValueDictionary[tuple[asyncio.AbstractEventLoop, int], Tick] = WeakValueDictionary()
 
 
 class LoopStream(Stream):
@@ -114,6 +120,41 @@ async def open_stream(address: tuple[str, int], tls: ssl.SSLContext | None, name
         raise
 
 
+class Alarm(asyncio.Future[None]):
+    """Any thread or signal handler may call it. Closures would cost each queued call several objects more."""
+    __slots__ = ()
+
+    def __call__(self) -> None:
+        # The loop may have been closed meanwhile.
+        with contextlib.suppress(RuntimeError):
+            self.get_loop().call_soon_threadsafe(self.ring)
+
+    def ring(self) -> None:
+        if not self.done():
+            self.set_result(None)
+
+
+class Tick:
+    """The alarms of a loop that are due at about the same time share one timer, so that a long queue needs few."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop, number: int) -> None:
+        self.key, self.timer = (loop, number), loop.call_at(number * TICK_SECONDS, self.ring)
+        self.alarms: dict[Alarm, None] = {}
+        ticks[self.key] = self
+
+    def ring(self) -> None:
+        ticks.pop(self.key, None)
+        for alarm in self.alarms:
+            alarm.ring()
+
+    def remove(self, alarm: Alarm) -> None:
+        del self.alarms[alarm]
+        if not self.alarms:
+            self.timer.cancel()
+            if ticks.get(self.key) is self:
+                del ticks[self.key]
+
+
 class AsyncioRuntime(Runtime):
     needs_slots = True
     # It is short, because it delays the end of an asyncio.timeout.
@@ -133,24 +174,16 @@ class AsyncioRuntime(Runtime):
 
     async def sleep(self, seconds: float, *events: Event) -> None:
         loop = asyncio.get_running_loop()
-        woken: asyncio.Future[None] = loop.create_future()
-
-        def wake() -> None:
-            if not woken.done():
-                woken.set_result(None)
-
-        def wake_from_any_thread() -> None:
-            # The loop may have been closed meanwhile.
-            with contextlib.suppress(RuntimeError):
-                loop.call_soon_threadsafe(wake)
-
-        with listening(events, wake_from_any_thread) as must_wait:
-            if must_wait:
-                timer = loop.call_later(min(seconds, TIMEOUT_SECONDS_MAX), wake)
-                try:
-                    await woken
-                finally:
-                    timer.cancel()
+        alarm = Alarm(loop=loop)
+        number = math.ceil((loop.time() + min(max(seconds, 0), TIMEOUT_SECONDS_MAX)) / TICK_SECONDS)
+        tick = ticks.get((loop, number)) or Tick(loop, number)
+        tick.alarms[alarm] = None
+        try:
+            if listen(events, alarm):
+                await alarm
+        finally:
+            tick.remove(alarm)
+            stop_listening(events, alarm)
 
     async def read_files(self, job: Job[T], timeout: float) -> T:
         run = job.start()

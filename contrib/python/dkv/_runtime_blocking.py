@@ -8,7 +8,7 @@ import threading
 from typing import TYPE_CHECKING, Any, Callable, Coroutine, TypeVar
 
 from ._job import Job
-from ._runtime import RECEIVE_BYTES, TIMEOUT_SECONDS_MAX, Runtime, Stream, Work, listening
+from ._runtime import RECEIVE_BYTES, TIMEOUT_SECONDS_MAX, Runtime, Stream, Work, listen, stop_listening
 from ._wait import Event
 
 if TYPE_CHECKING:
@@ -67,9 +67,11 @@ class BlockingRuntime(Runtime):
 
     async def sleep(self, seconds: float, *events: Event) -> None:
         woken = threading.Event()
-        with listening(events, woken.set) as must_wait:
-            if must_wait and seconds > 0:
+        try:
+            if listen(events, woken.set) and seconds > 0:
                 woken.wait(min(seconds, TIMEOUT_SECONDS_MAX))
+        finally:
+            stop_listening(events, woken.set)
 
     async def read_files(self, job: Job[T], timeout: float) -> T:
         return job.function()

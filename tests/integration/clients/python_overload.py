@@ -3,6 +3,7 @@
 # stages: gcc
 import asyncio
 import contextlib
+import gc
 import itertools
 import json
 import logging
@@ -179,6 +180,35 @@ async def test_a_burst_uses_all_its_time_and_is_not_overtaken_after_a_cancellati
 
 async def test_a_burst_outlasts_a_stall(client):
     await asyncio.gather(stall(6), *(client.get("key", timeout=15) for _ in range(600)))
+
+
+async def test_a_queued_call_has_few_objects_and_no_timer_of_its_own(client):
+    """Collections and timers are what fills the loop of a program whose limit is its processor."""
+    def count(kind=object):
+        return sum(issubclass(type(each), kind) for each in gc.get_objects())
+    gets(client).in_loops(64)
+    await asyncio.sleep(LATENCY / 4)
+    gc.collect()
+    objects, timers, load = count(), count(asyncio.TimerHandle), Load(lambda _: client.get("key", timeout=LATENCY / 4))
+    for _ in range(1000):
+        load.spawn(load.call_once())
+    await asyncio.sleep(0)
+    gc.collect()
+    assert count() - objects < 1000 * 25, count() - objects
+    assert count(asyncio.TimerHandle) - timers < 10
+    began = clock.time
+    await asyncio.wait(load.tasks)
+    equal(len(load.errors), 1000)
+    assert clock.time < began + LATENCY / 4 + 0.01
+
+
+async def test_a_call_that_leaves_the_queue_takes_no_timeout_from_another(client):
+    gets(client).in_loops(64)
+    cancelled, other = (asyncio.create_task(client.get("key", timeout=LATENCY / 4)) for _ in range(2))
+    await asyncio.sleep(0)
+    cancelled.cancel()
+    await asyncio.wait([other], timeout=LATENCY / 2)
+    assert isinstance(other.exception(), dkv.Unavailable)
 
 
 async def test_errors_name_the_queue_and_tell_whether_a_write_was_sent(client):
