@@ -14,11 +14,13 @@ from ._wait import Event, now
 
 # An overload begins with so many wasted slots, and a served call makes up for a part of one.
 WASTED_MAX = 16
-CREDIT_PER_SERVED = 0.25
+CREDIT_PER_SERVED = 0.1
 # So many count between two arrivals, because a program that cancels all its calls at once is not overloaded.
 WASTED_AT_ONCE_MAX = 8
 # An overload ends after a period of this length in which most calls were served.
 PERIOD_SECONDS = 3
+# In an overload, old calls get one of so many slots. They get no more, because they may be about to end too.
+SLOTS_PER_OLD_CALL = 16
 
 
 class Slot(Event):
@@ -37,11 +39,19 @@ class Slot(Event):
 
 
 class Overload:
-    """While it lasts, a call that has waited longer than `wait_max` is passed over."""
+    """While it lasts, a call that has waited longer than `wait_max` is passed over. After `wait_again` it is old."""
 
-    def __init__(self, wait_max: float) -> None:
-        self.wait_max, self.period_end = wait_max, now() + PERIOD_SECONDS
-        self.served = self.expired = 0
+    def __init__(self, wasted_wait: float) -> None:
+        # The rest of a call's time must also suffice for a new connection, or for more pages.
+        self.wait_max = wasted_wait / 4
+        # A call that outlives those that waste their slots has a longer timeout, and must not starve.
+        self.wait_again = wasted_wait * 1.25
+        self.period_end = now() + PERIOD_SECONDS
+        self.served = self.expired = self.turns = 0
+
+    def is_turn_of_old(self) -> bool:
+        self.turns += 1
+        return self.turns % SLOTS_PER_OLD_CALL == 0
 
     def lasts(self) -> bool:
         """Tasks that call in a loop never empty the queue, so that cannot be the sign of the end."""
@@ -57,6 +67,15 @@ def take_from(queue: OrderedDict[Slot, bool], is_newest: bool = False) -> Slot |
         return None
 
 
+def take_older(queue: OrderedDict[Slot, bool], seconds: float) -> Slot | None:
+    try:
+        slot = next(iter(queue))
+    except (StopIteration, RuntimeError):
+        # The queue is empty, or another thread has just changed it.
+        return None
+    return slot if now() - slot.queued_at > seconds and queue.pop(slot, False) else None
+
+
 class Slots:
     """Each step on a queue is atomic, because loops in several threads may share a client."""
 
@@ -69,7 +88,7 @@ class Slots:
         self.held: set[Slot] = set()
         self.urgent: OrderedDict[Slot, bool] = OrderedDict()
         self.waiting: OrderedDict[Slot, bool] = OrderedDict()
-        self.passed_over: OrderedDict[Slot, bool] = OrderedDict()  # In an overload, these get only spare slots.
+        self.passed_over: OrderedDict[Slot, bool] = OrderedDict()
         self.wasted, self.wasted_at_once = 0.0, 0
         self.overload: Overload | None = None
 
@@ -117,11 +136,14 @@ class Slots:
             overload.served += 1
 
     def note_waste(self, slot: Slot) -> None:
+        waited = slot.admitted_at - slot.queued_at
+        # An old call tells nothing about how long the others may wait.
+        if (overload := self.overload) and waited > overload.wait_again:
+            return
         if self.wasted_at_once < WASTED_AT_ONCE_MAX:
             self.wasted, self.wasted_at_once = self.wasted + 1, self.wasted_at_once + 1
         if self.wasted > WASTED_MAX:
-            # The rest of a call's time must also suffice for a new connection, or for more pages.
-            self.wasted, self.overload = 0, Overload((slot.admitted_at - slot.queued_at) / 4)
+            self.wasted, self.overload = 0, Overload(waited)
 
     def admit(self) -> None:
         while len(self.held) < self.size and (slot := self.take_next()):
@@ -139,6 +161,8 @@ class Slots:
             overload = self.overload = None
         if not overload and self.passed_over:
             return take_from(self.passed_over, is_newest=True)
+        if overload and overload.is_turn_of_old() and (slot := take_older(self.passed_over, overload.wait_again)):
+            return slot
         oldest = now() - overload.wait_max if overload else -math.inf
         while slot := take_from(self.waiting):
             if slot.queued_at >= oldest:

@@ -147,6 +147,12 @@ async def test_an_overload_of_calls_for_whose_timeout_the_node_is_slow(client):
     await require_goodput(Load(lambda _: client.get("key", timeout=3)).at_rate(2 * CAPACITY), 0.6)
 
 
+async def test_an_overload_of_calls_with_various_timeouts(client):
+    load = Load(lambda _: client.get("key", timeout=node.rng.uniform(2, 8))).at_rate(2 * CAPACITY)
+    await asyncio.sleep(TIMEOUT)
+    await require_goodput(load, 0.6)
+
+
 async def test_it_recovers_from_a_stall_while_the_load_goes_on(client):
     load = gets(client).at_rate(0.8 * CAPACITY)
     await stall(8)
@@ -180,6 +186,16 @@ async def test_a_burst_uses_all_its_time_and_is_not_overtaken_after_a_cancellati
 
 async def test_a_burst_outlasts_a_stall(client):
     await asyncio.gather(stall(6), *(client.get("key", timeout=15) for _ in range(600)))
+
+
+async def test_calls_with_a_long_timeout_outlast_an_overload_of_others(client):
+    load = gets(client).at_rate(2 * CAPACITY)
+    await asyncio.sleep(3 * TIMEOUT)
+    patient = Load(lambda number: client.put(str(number), "x", timeout=3 * TIMEOUT)).at_rate(CAPACITY / 20)
+    await asyncio.sleep(TIMEOUT)
+    await require_goodput(load, 0.7)
+    assert patient.served
+    equal(len(patient.errors), 0)
 
 
 async def test_a_queued_call_has_few_objects_and_no_timer_of_its_own(client):
