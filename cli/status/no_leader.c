@@ -38,25 +38,32 @@ static void add_name(struct buf *to, const char *name)
     buf_addf(to, "%s%s", to->len == 0 ? "" : ", ", name);
 }
 
-/* The rows may lack a member that only the survivor's log has, and the survivor may lack a member
- * that only the endpoints have. */
-static void name_unheard(const struct advice *advice, const json_t *survivor, struct buf *to)
+static void name_failed_endpoints(const struct advice *advice, struct buf *to)
 {
-    const json_t *answers = json_object_get(advice->survey, "nodes");
-
-    advice_name_those(advice->rows, "state", "unreachable", to);
-    FOR_EACH_JSON (member, json_object_get(survivor, "members")) {
-        const char *name = field_text(member, "name");
-
-        if (field_find_named(advice->rows, name) == NULL && field_find_named(answers, name) == NULL)
-            add_name(to, name);
-    }
-    if (to->len > 0)
-        return;
     FOR_EACH_JSON (failure, json_object_get(advice->survey, "failures")) {
         if (!field_exists(failure, "name"))
             add_name(to, field_text(failure, "endpoint"));
     }
+}
+
+static void add_if_unheard(const struct advice *advice, const char *name, struct buf *to)
+{
+    if (name[0] != '\0' && field_find_named(advice->rows, name) == NULL &&
+        field_find_named(json_object_get(advice->survey, "nodes"), name) == NULL)
+        add_name(to, name);
+}
+
+/* Nodes that are behind lack the newest members. Such a member may be in the survivor's log, may
+ * have called the survivor, or may be among the endpoints. */
+static void name_unheard(const struct advice *advice, const json_t *survivor, struct buf *to)
+{
+    advice_name_those(advice->rows, "state", "unreachable", to);
+    FOR_EACH_JSON (member, json_object_get(survivor, "members")) {
+        add_if_unheard(advice, field_text(member, "name"), to);
+    }
+    add_if_unheard(advice, field_text(survivor, "unknown_member"), to);
+    if (to->len == 0)
+        name_failed_endpoints(advice, to);
 }
 
 static void add_recover_command(struct buf *to, const char *name)
@@ -64,8 +71,8 @@ static void add_recover_command(struct buf *to, const char *name)
     const char *at = getenv("DKVCTL_RECOVER_COMMAND");
 
     if (at == NULL || at[0] == '\0')
-        at = "stop it, run \"dkvd --recover-alone DATA_DIR\" there as its user, and "
-             "start it.";
+        at = "stop all nodes, run \"dkvd --recover-alone DATA_DIR\" on {node} as dkvd's user, and "
+             "start it. Set the data of the other nodes aside before you start them.";
     while (*at != '\0') {
         if (strncmp(at, "{node}", strlen("{node}")) == 0) {
             buf_add_text(to, name);
@@ -93,7 +100,7 @@ static void advise_on_survivor(struct advice *advice, const json_t *survivor)
         advice_add(advice->steps,
                    "Too many voters have lost their data. The newest log is that of %s, and ends "
                    "at revision %" PRIu64 ". If a lost disk can be brought back, or the archive or "
-                   "a backup has a later revision, see \"A majority is lost\" in recovery.md. "
+                   "a backup may have later writes, see \"A majority is lost\" in recovery.md. "
                    "Otherwise let %s go on alone, which loses the writes that it lacks: %s",
                    name, last_revision_of(survivor), name, buf_to_text(&command));
     buf_fini(&unheard);
@@ -140,7 +147,9 @@ static void advise_on_bootstrap(struct advice *advice)
     struct buf down = {0}, joiners = {0};
 
     name_joiners(json_object_get(advice->survey, "nodes"), &joiners);
-    if (advice_name_for_step(advice, "unreachable", &down) > 0)
+    if (advice_name_for_step(advice, "unreachable", &down) == 0)
+        name_failed_endpoints(advice, &down);
+    if (down.len > 0)
         advice_add(
             advice->steps,
             "The nodes that answer have no data, and wait for the others. Start dkvd on %s if it "
@@ -194,6 +203,25 @@ static void advise_on_unasked(struct advice *advice)
     buf_fini(&endpoints);
 }
 
+/* A node learns where its members serve clients only once they connect. */
+static void advise_on_addresses(struct advice *advice, const json_t *survivor)
+{
+    struct buf names = {0};
+
+    FOR_EACH_JSON (member, json_object_get(survivor, "members")) {
+        const char *name = field_text(member, "name");
+
+        if (json_is_null(json_object_get(member, "http")) &&
+            field_is(field_find_named(advice->rows, name), "state", "unreachable"))
+            add_name(&names, name);
+    }
+    if (names.len > 0)
+        advice_add(advice->steps,
+                   "%s does not know the address of %s, so give all nodes in --endpoints.",
+                   field_text(survivor, "name"), buf_to_text(&names));
+    buf_fini(&names);
+}
+
 static void advise_on_missing(struct advice *advice, const json_t *survivor)
 {
     struct buf down = {0};
@@ -203,6 +231,7 @@ static void advise_on_missing(struct advice *advice, const json_t *survivor)
                    "Start dkvd on %s, or repair the network. Nothing is lost meanwhile. "
                    "If only the nodes that answer are cut off, the others may still serve.",
                    buf_to_text(&down));
+    advise_on_addresses(advice, survivor);
     if (survivor != NULL)
         advise_on_survivor(advice, survivor);
     else

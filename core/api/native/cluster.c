@@ -151,6 +151,7 @@ void route_node(struct call *call, struct dkv_slice rest)
     json_object_set_new(body, "applied_index", json_u64(view.applied_index));
     json_object_set_new(body, "last_log_index", json_u64(view.last_log_index));
     json_object_set_new(body, "last_log_term", json_u64(view.last_log_term));
+    json_object_set_new(body, "unknown_member", cluster_name_or_null(view.unknown_member));
     json_object_set_new(body, "revision", json_u64(view.revision));
     json_object_set_new(body, "snapshot_index", json_u64(view.snapshot_index));
     json_object_set_new(body, "keys", json_u64(view.keys));

@@ -181,6 +181,21 @@ bool replica_admits_stranger(const struct replica *replica, raft_id id, raft_ind
     return may_know_more && (r->leader == id || misses_leader(r));
 }
 
+void replica_note_stranger(struct replica *replica, const char *name, raft_index members_index)
+{
+    struct members_state *s = replica->members;
+
+    if (members_index <= replica->members_index)
+        return;
+    (void)snprintf(s->unknown_member, sizeof(s->unknown_member), "%s", name);
+    s->unknown_members_index = members_index;
+}
+
+const char *members__unknown_member(const struct replica *r)
+{
+    return r->members->unknown_members_index > r->members_index ? r->members->unknown_member : "";
+}
+
 bool replica_has_old_members(const struct replica *replica, raft_index joined_index)
 {
     struct raft_status status;

@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import random
+import shutil
 import subprocess
 
 from nodes import Cluster, Node, Tap, equal, tests_of, wait_for
@@ -11,8 +12,9 @@ from nodes import Cluster, Node, Tap, equal, tests_of, wait_for
 SHORT_LOG = "[snapshot]\nlog_size = 4MiB\nkeep_size = 0B\ncatch_up_size = 0B\n"
 
 
-def status(node: Node) -> dict:
-    done = subprocess.run([os.environ["TEST_DKVCTL"], "--endpoints", node.url, "status", "-o", "json"],
+def status(*nodes: Node) -> dict:
+    endpoints = ",".join(node.url for node in nodes)
+    done = subprocess.run([os.environ["TEST_DKVCTL"], "--endpoints", endpoints, "status", "-o", "json"],
                           capture_output=True)
     report = json.loads(done.stdout or '{"health": null}')
     equal(done.returncode == 0, report["health"] == "healthy")
@@ -65,6 +67,29 @@ def test_a_full_node_is_ready_and_its_cluster_unavailable() -> None:
         metrics = node.ask("GET", "/metrics").body
         assert b"\ndkv_takes_writes 0\n" in metrics and b"\ndkv_member_ok 0\n" in metrics
         wait_for(node.is_ready)
+
+
+def test_a_survivor_is_not_named_beside_a_member_that_it_has_missed() -> None:
+    with Cluster(3, "lmdb", "[cluster]\nauto_join = yes\n") as cluster:
+        n1, n2, n3 = cluster.nodes
+        n1.put("early", "1")
+        equal(n3.get("early"), b"1")
+        n3.stop()
+        n4 = cluster.start_joining()
+        wait_for(n4.is_ready)
+        n1.put("late", "1")
+        equal(n4.get("late"), b"1")
+        for node in n1, n2, n4:
+            node.kill()
+        for node in n1, n2:
+            shutil.rmtree(node.path)
+        for node in cluster.nodes:
+            node.start()
+        wait_for(lambda: all(node.listens() for node in cluster.nodes))
+        wait_for(lambda: n3.ask("GET", "/node").json()["unknown_member"] == "n4", "the call of n4")
+        steps = " ".join(status(n3, n1, n2)["next_steps"])
+        assert "n4 may have later writes" in steps and "go on alone" not in steps, steps
+        wait_for(lambda: "let n4 go on alone" in " ".join(status(*cluster.nodes)["next_steps"]))
 
 
 tap = Tap()
