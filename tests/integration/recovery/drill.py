@@ -74,17 +74,27 @@ def say(text):
 
 
 def keys_in(export):
-    return {record["key"] for record in map(json.loads, export.splitlines()) if "key" in record}
+    records = [record for record in map(json.loads, export.splitlines()) if "key" in record]
+    assert all(record["value"] == "value of " + record["key"] for record in records), export
+    return {record["key"] for record in records}
 
 
 def keys_of_backup(path):
     return keys_in(run(DKVCTL, "snapshot", "export", path, codes=(0, 3)))
 
 
+def scheduled_backups(directory):
+    return directory.glob("*-r*[0-9].backup")
+
+
+def revision_in_name(path):
+    return int(path.stem.rpartition("-r")[2])
+
+
 def copy_newest_backup(source, target):
     """Returns False if a node has removed that file meanwhile."""
     try:
-        for path in sorted(source.glob("*.backup"))[-1:]:
+        for path in sorted(scheduled_backups(source), key=revision_in_name)[-1:]:
             shutil.copy(path, target)
     except FileNotFoundError:
         return False
@@ -96,7 +106,8 @@ class Drill:
         self.random = random.Random(f"{SEED} {name}")
         self.losses = loss, self.random.choice(setup.losses())
         volumes = {volume for volume in ("data", "storage", "backups") if "volume" in self.losses or self.tosses()}
-        self.site = (HandWrittenSite if setup.files == "hand-written" else BundledSite)(setup, volumes)
+        kind = HandWrittenSite if setup.files == "hand-written" else BundledSite
+        self.site = kind(setup, volumes, has_grown=self.tosses())
         self.machines, self.numbers = self.site.machines, itertools.count()
         self.written, self.archived = set(), set()
         self.nightly = Path("nightly.backup").absolute()
@@ -113,12 +124,12 @@ class Drill:
     def write(self):
         """Returns the revision, once every node that runs has applied it."""
         key = f"key{next(self.numbers)}"
-        revision = int(self.site.ask(self.site.running()[0], "PUT", "/kv/" + key, "value").headers["ETag"].strip('"'))
+        answer = self.site.ask(self.site.running()[0], "PUT", "/kv/" + key, "value of " + key)
         self.written.add(key)
         for machine in self.site.running():
             self.site.ask(machine, "GET", "/kv/" + key)
             machine.keys = set(self.written)
-        return revision
+        return int(answer.headers["ETag"].strip('"'))
 
     def flush(self):
         if self.site.setup.archive:
@@ -127,9 +138,11 @@ class Drill:
 
     def await_scheduled_backups(self, revision):
         def has_backup(machine):
-            return any(int(re.search(r"-r(\d+)\.backup$", path.name)[1]) >= revision
-                       for path in machine.backup_dir().glob("*-r*[0-9].backup"))
+            return any(revision_in_name(path) >= revision for path in scheduled_backups(machine.backup_dir()))
         wait_for(lambda: all(map(has_backup, self.site.running())), "the next scheduled backups")
+        copies = Path(tempfile.mkdtemp(dir="."))
+        wait_for(lambda: copy_newest_backup(self.machines[-1].backup_dir(), copies))
+        equal(keys_of_backup(next(copies.iterdir())), self.written, "the scheduled backup")
 
     def live_a_day(self):
         self.await_scheduled_backups(self.write())
@@ -182,6 +195,9 @@ class Drill:
             for machine in self.machines:
                 machine.kill()
         self.lose_some(lost, self.tosses(), are_missing=self.tosses())
+        # A leader among the survivors would still bring that node up to date.
+        for machine in self.site.running():
+            wait_for(lambda: self.site.ask(machine, "GET", "/node").json()["role"] != "leader", "the leader's end")
         lagging.start()
         self.restart(lost)
 
@@ -213,9 +229,9 @@ class Drill:
     def check_advice(self, report):
         survivors = [machine for machine in self.machines if machine.keys is not None]
         for name in re.findall(r"let (n\d) go on alone", report):
-            chosen = self.site.named(name)
-            assert chosen.keys is None or all(other.keys <= chosen.keys for other in survivors), \
-                f"status names {name}, which lacks writes"
+            assert 2 * len(survivors) <= len(self.machines), "status gives up a majority that has its data"
+            assert self.site.running() == self.machines, "status names a survivor while a member is down"
+            assert all(other.keys <= self.site.named(name).keys for other in survivors), name + " lacks writes"
         assert "server answers" not in report, "status takes a node for another server"
 
     def present_keys(self):
@@ -233,10 +249,12 @@ class Drill:
         self.has_new_addresses = False
         self.suffer(loss)
         backups = self.surviving_backups()
-        surviving = self.archived.union(*map(keys_of_backup, backups), *(m.keys or () for m in self.machines))
-        operator = Operator(self.site, backups, self.check_advice,
-                            lambda backup: keys_of_backup(backup) - self.present_keys(), say)
-        operator.has_new_addresses = self.has_new_addresses
+        saved = set().union(*map(keys_of_backup, backups))
+        surviving = saved.union(self.archived, *(machine.keys or () for machine in self.machines))
+        operator = Operator(self.site, backups, self.check_advice, say)
+        operator.has_new_addresses, operator.prefers_majority = self.has_new_addresses, self.tosses()
+        # The operator may know that no backup is newer than the last upload, and otherwise doubts it.
+        operator.trusts_archive = self.tosses() and self.site.setup.archive and saved <= self.archived
         operator.recover()
         self.written = self.present_keys()
         equal(surviving - self.written, set(), "these writes had survived, and are lost")

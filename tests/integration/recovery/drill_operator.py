@@ -55,16 +55,16 @@ def revision_of(backup):
 
 
 class Operator:
-    """`backups` are the files that have survived. `check` gets each status, and `lacks` tells whether the cluster
-    lacks keys of a backup."""
+    """`backups` are the files that have survived. `check` gets each status."""
 
-    def __init__(self, site, backups, check, lacks, say):
-        self.site, self.check, self.lacks, self.say = site, check, lacks, say
+    def __init__(self, site, backups, check, say):
+        self.site, self.check, self.say = site, check, say
         self.newest_backup = max(backups, key=revision_of)
         # The operator sits at the machine whose data is oldest, where the advice is hardest to get right.
         self.seat = min(site.machines, key=lambda m: (not m.process, m.keys is None, len(m.keys or ())))
         self.endpoints = None
-        self.has_restore_conf = self.has_new_cluster = self.have_started_early = self.has_new_addresses = False
+        self.has_restore_conf = self.has_new_cluster = self.have_started_early = False
+        self.has_new_addresses = self.prefers_majority = self.trusts_archive = False
         self.report, self.is_done = "", False
 
     # --- tools ---
@@ -147,11 +147,13 @@ class Operator:
             settings = settings.partition("[archive]")[0] + ALL_LOST.block("restore_from").replace(
                 "/var/backups/dkv.backup", str(copy))
         present = self.present()
-        if 2 * len(present) <= len(self.site.machines):
-            if ALL_LOST.says("`peers = "):
-                settings += "[cluster]\npeers = " + ", ".join(f"{m.name}={m.host}:8300" for m in present) + "\n"
-        elif len(present) < len(self.site.machines) and ALL_LOST.says("`bootstrap = yes`"):
-            settings = settings.replace("bootstrap = all", "bootstrap = yes")
+        if present == self.site.machines:
+            return settings
+        has_majority = 2 * len(present) > len(self.site.machines) and not self.site.added
+        if has_majority and self.prefers_majority and ALL_LOST.says("`bootstrap = yes`"):
+            return settings.replace("bootstrap = all", "bootstrap = yes")
+        if ALL_LOST.says("`peers = "):
+            settings += "[cluster]\npeers = " + ", ".join(f"{m.name}={m.host}:8300" for m in present) + "\n"
         return settings
 
     def start_from(self, backup):
@@ -165,7 +167,6 @@ class Operator:
         self.sit_at(self.present()[0])
 
     def all_nodes_are_lost(self):
-        self.site.await_ports()
         self.have_started_early = bool(self.site.running())
         for machine in self.present():
             if machine.has_orphaned_storage and ALL_LOST.says("[set it aside]"):
@@ -173,15 +174,22 @@ class Operator:
         if self.has_new_addresses and isinstance(self.site, BundledSite):
             for machine in self.site.machines:
                 self.site.give_new_address(machine)
-        prefers_archive = self.site.setup.archive and not ALL_LOST.says("name the newest backup")
-        self.start_from(None if prefers_archive else self.newest_backup)
+        takes_archive = self.trusts_archive or self.site.setup.archive and not ALL_LOST.says("name the newest backup")
+        self.start_from(None if takes_archive else self.newest_backup)
+
+    def check_keys(self):
+        block = ALL_LOST.block("snapshot restore")
+        if not block:
+            return
+        diff, restore = block.replace("/var/backups/dkv.backup", str(self.newest_backup)).splitlines()
+        if not self.site.setup.tokens and ALL_LOST.says("Leave out `--with-tokens`"):
+            restore = restore.replace("--with-tokens ", "")
+        if re.search(r"\b[1-9]\d* to create", self.shell(self.seat, diff, may_fail=True)):
+            self.shell(self.seat, restore)
 
     def end_restore(self):
-        block = ALL_LOST.block("snapshot restore")
-        if self.have_started_early and block and self.lacks(self.newest_backup):
-            if not self.site.setup.tokens and ALL_LOST.says("without `--with-tokens`"):
-                block = block.replace("--with-tokens ", "")
-            self.shell(self.seat, block.replace("/var/backups/dkv.backup", str(self.newest_backup)))
+        if self.have_started_early:
+            self.check_keys()
         for machine in self.site.machines:
             machine.drop_in("restore.conf").unlink(missing_ok=True)
         self.has_restore_conf = False
@@ -204,16 +212,22 @@ class Operator:
             return int(term), int(entry)
         return max(self.survivors(), key=log_end)
 
-    def force_a_new_cluster(self, named):
-        self.shell(self.seat, MAJORITY_LOST.block("export --stale").replace("--stale", "--stale --timeout 1s").replace(
-            "dkvctl", shlex.join([DKVCTL, *self.flags()])), may_fail=True)
-        if self.has_newer_source():
-            for machine in self.present():
-                self.set_aside(machine)
-            self.all_nodes_are_lost()
+    def restore_a_newer_source(self):
+        """Returns whether there is one."""
+        if not self.has_newer_source():
+            return False
+        for machine in self.present():
+            self.set_aside(machine)
+        self.all_nodes_are_lost()
+        return True
+
+    def force_a_new_cluster(self):
+        # The export fails on a node that has crashed, so it is not repeated.
+        once = shlex.join([DKVCTL, *self.flags(), "--timeout=1s"])
+        self.shell(self.seat, MAJORITY_LOST.block("export --stale").replace("dkvctl", once), may_fail=True)
+        if self.restore_a_newer_source():
             return
-        best = self.choose_survivor()
-        survivor = self.site.named(named) if named else best
+        survivor = self.choose_survivor()
         self.sit_at(survivor)
         self.shell(survivor, MAJORITY_LOST.block("--recover-alone"), "yes\n")
         if self.site.setup.archive and MAJORITY_LOST.says("`dkvctl archive takeover`"):
@@ -243,11 +257,27 @@ class Operator:
         self.say(result.stderr)
         return result.returncode == 0
 
-    def on_lost_majority(self, named=None):
+    def on_lost_majority(self):
         if 2 * len(self.survivors()) > len(self.site.machines) or self.has_new_cluster:
             return False
         self.has_new_cluster = True
-        self.force_a_new_cluster(named)
+        self.force_a_new_cluster()
+        return True
+
+    def on_survivor(self, name, command):
+        self.has_new_cluster = True
+        if "may have later writes" in self.report and self.restore_a_newer_source():
+            return True
+        survivor = self.site.named(name)
+        for machine in self.site.machines if "stop all nodes" in command else [survivor]:
+            machine.stop()
+        self.sit_at(survivor)
+        self.shell(survivor, re.search(r'"(dkvd .*)"', command)[1].replace("DATA_DIR", "/var/lib/dkv"), "yes\n")
+        self.start(survivor)
+        for machine in self.site.machines:
+            if machine is not survivor and "Set the data of the other nodes aside" in command:
+                self.set_aside(machine)
+                self.start(machine)
         return True
 
     def on_newer_archive(self):
@@ -261,7 +291,7 @@ class Operator:
             (r"[Gg]ive all nodes in --endpoints", self.on_endpoints),
             (r'To let it in, run "(dkvctl .*)"', self.on_command),
             (r"takeover, run: (dkvctl .*)", self.on_command),
-            (r"let (n\d) go on alone", self.on_lost_majority),
+            (r"let (n\d) go on alone.*?: (.*)", self.on_survivor),
             (r'"A majority is lost"', self.on_lost_majority),
             (r"The restore is stalled .*the archive has", self.on_newer_archive),
         ]
@@ -294,6 +324,8 @@ class Operator:
 
     def recover(self):
         if not self.survivors():
+            self.site.await_ports()
+            self.status()
             self.all_nodes_are_lost()
         for _ in range(STEPS_MAX):
             wait_for(self.take_a_step, "a step that helps")

@@ -16,7 +16,7 @@ import tempfile
 from pathlib import Path
 
 from daemons import Daemon
-from nodes import BUILDDIR, PATIENCE_S, equal, wait_for
+from nodes import BUILDDIR, PATIENCE_S, Answer, equal, wait_for
 
 RELEASE = os.environ.get("RELEASE")
 DKVD = RELEASE + "/sbin/dkvd" if RELEASE else os.environ["TEST_DKVD"]
@@ -151,13 +151,15 @@ class Machine:
 class Site:
     """A cluster with its machines, its archive, and the files on the operator's workstation."""
 
-    def __init__(self, setup, volumes):
+    def __init__(self, setup, volumes, has_grown):
         self.setup, self.volumes = setup, volumes
         self.addresses = (f"192.0.2.{number}" for number in range(1, 255))
         self.machines = [Machine(self, i + 1) for i in range(setup.size + (setup.files == "revoked"))]
         self.prod, self.archive = Path("prod").absolute(), Path("archive").absolute()
         self.admin_conf = self.prod / "admin.conf"
         self.archive.mkdir()
+        # These nodes join after the others have formed the cluster.
+        self.added = self.machines[-2:] if has_grown and setup.files == "bundles" and setup.size > 1 else []
 
     def new_address(self):
         address = next(self.addresses)
@@ -208,9 +210,9 @@ class Site:
             with contextlib.closing(link):
                 link.request(method, path, body, headers)
                 response = link.getresponse()
-                text = response.read()
-            assert response.status in (200, 201, 204, 503, 504), (machine.name, method, path, text)
-            return response.status < 300 and response
+                reply = Answer(response, response.read())
+            assert reply.status in (200, 201, 204, 503, 504), (machine.name, method, path, reply.body)
+            return reply.status < 300 and reply
         return wait_for(answer, f"an answer of {machine.name}")
 
     def await_ports(self):
@@ -284,6 +286,19 @@ class BundledSite(Site):
         machine.host = self.new_address()
         self.bundle(command, f"{machine.name}={machine.host}")
 
+    def let_in(self, machine, command):
+        others = self.machines[:-1]
+        wait_for(lambda: "joining" in attempt(*self.ctl_command(others), "members").stdout, "the request to join")
+        self.ctl("members", command, machine.name, machines=others)
+
+    def add(self, machine):
+        self.machines.append(machine)
+        self.bundle("add", f"{machine.name}={machine.host}")
+        machine.install()
+        machine.start()
+        self.let_in(machine, "add")
+        self.await_health()
+
     def move(self, machine):
         machine.stop()
         self.give_new_address(machine)
@@ -294,9 +309,7 @@ class BundledSite(Site):
         machine.lose()
         self.give_new_address(machine, "replace")
         self.install_all()
-        others = self.machines[:-1]
-        wait_for(lambda: "joining" in attempt(*self.ctl_command(others), "members").stdout, "the request to join")
-        self.ctl("members", "replace", machine.name, machines=others)
+        self.let_in(machine, "replace")
 
     def revoke(self, machine):
         self.machines.remove(machine)
@@ -307,7 +320,11 @@ class BundledSite(Site):
         self.install_all()
 
     def begin(self):
+        for machine in self.added:
+            self.machines.remove(machine)
         super().begin()
+        for machine in self.added:
+            self.add(machine)
         change = {"moved": self.move, "replaced": self.replace, "revoked": self.revoke}.get(self.setup.files)
         if change:
             change(self.machines[-1])
