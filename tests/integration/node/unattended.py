@@ -116,7 +116,9 @@ def test_a_lost_majority_waits_and_status_names_the_step():
         wait_for(lambda: [m["state"] for m in status(n1, n2, n3).get("members", ())][:2] == ["empty", "empty"])
         step, = status(n1, n2, n3)["next_steps"]
         assert "let n3 go on alone" in step and "--recover-alone" in step
-        assert any(s.endswith("do n3") for s in status(n3, DKVCTL_RECOVER_COMMAND="do {node}")["next_steps"])
+        assert status(n1, n2, n3, DKVCTL_RECOVER_COMMAND="do {node}")["next_steps"][0].endswith("do n3")
+        steps = " ".join(status(n3)["next_steps"])
+        assert "give all nodes in --endpoints" in steps and "go on alone" not in steps, steps
         n3.stop()
         run(DKVD, "--recover-alone", n3.path, input="yes\n")
         cluster.scale(3)
