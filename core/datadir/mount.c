@@ -294,7 +294,7 @@ static enum volume_state judge_by_point(const char *present, const char *noted)
 
 static struct volume read_volume(const char *data_dir, const char *path)
 {
-    struct volume volume = {VOLUME_NONE};
+    struct volume volume = {.state = VOLUME_NONE};
     char noted[PLACE_TEXT_SIZE];
     struct fs *fs;
     int status = fs_posix_open(data_dir, &fs, &(struct dkv_error){0});
