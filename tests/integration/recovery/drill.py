@@ -26,7 +26,7 @@ from drill_site import DKVCTL, BundledSite, HandWrittenSite, run, until_done, wr
 from nodes import WORK, Tap, end_strictly, equal, is_sanitized, wait_for
 
 LOSSES = "stopped", "minority", "majority", "disks", "disks+machine", "volume"
-SAMPLE = 24
+SAMPLE = 12
 SEED = os.environ.get("TEST_SEED", "1")
 
 

@@ -159,7 +159,7 @@ class Site:
         self.admin_conf = self.prod / "admin.conf"
         self.archive.mkdir()
         # These nodes join after the others have formed the cluster.
-        self.added = self.machines[-2:] if has_grown and setup.files == "bundles" and setup.size > 1 else []
+        self.added = self.machines[setup.size // 2 + 1:] if has_grown and setup.files == "bundles" else []
 
     def new_address(self):
         address = next(self.addresses)
