@@ -184,8 +184,8 @@ stage_mutants() {
 
 stage_tidy() {
     [ "$mode" = full ] || set -- --changed
-    # A quarter of the analyzer's budget halves the time.
-    [ "$mode" != ci ] || export TIDY_NODES=10000
+    # The analyzer's whole budget takes several times as long as all other checks.
+    [ "$mode" != ci ] || export TIDY_NODES=2500
     # Huge pages save clang-tidy a tenth of its time.
     GLIBC_TUNABLES=glibc.malloc.hugetlb=1 run_script tidy tests/lint/check_tidy.sh "$@"
 }
