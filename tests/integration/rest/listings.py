@@ -148,6 +148,9 @@ def test_the_backups_of_members_that_share_a_directory():
             equal(list(pool.map(lambda n: len(node.ask("GET", f"/backups?limit={n}").json()["backups"]), range(1, 9))),
                   list(range(1, 9)))
         folder.rename(f"{folder}.away")
+        assert "no saved backups" in dkvctl.run([node], "snapshot", "list").stderr
+        folder.rmdir()
+        folder.touch()
         assert "backup.dir" in dkvctl.run([node], "snapshot", "list", code=1).stderr
 
 
