@@ -87,7 +87,9 @@ def test_an_earlier_state_replaces_only_an_extraction_of_the_same_cluster(sample
     newest = re.search(r"revision (\d+), 2 keys", expect(archive.dkvd("--archive-extract", file), 0))[1]
     expect(archive.dkvd("--archive-extract", file, "--revision", str(int(newest) - 1)), 0, ", 3 keys")
     parent = re.search(r"continues (\w+)", archive.dkvd("--archive-list")[1])[1]
-    expect(archive.dkvd("--archive-extract", file, "--timeline", parent), 65, "another cluster")
+    replaced = file.read_bytes()
+    expect(archive.dkvd("--archive-extract", file, "--timeline", parent), 0, "another cluster")
+    equal(file.with_name("backup.kept-1").read_bytes(), replaced)
 
 
 def test_clusters_continue_it_also_after_recover_alone(sample):
