@@ -164,7 +164,8 @@ static void advise_on_bootstrap(struct advice *advice)
             "empty cluster: on every node, remove cluster.join if it is set, list all nodes in "
             "cluster.peers, set cluster.bootstrap = all, and restart it.",
             buf_to_text(&joiners));
-    if (joiners.len == 0 && advice_name_those(advice->rows, "state", "unreachable", &down) == 0)
+    if (joiners.len == 0 && down.len == 0 &&
+        advice_name_those(advice->rows, "state", "unreachable", &down) == 0)
         advice_add(
             advice->steps,
             "All nodes answer and have no data, so a cluster should form within seconds. If none "

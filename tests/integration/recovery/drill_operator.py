@@ -65,7 +65,7 @@ class Operator:
         self.endpoints = None
         self.has_restore_conf = self.has_new_cluster = self.have_started_early = False
         self.has_new_addresses = self.prefers_majority = self.trusts_archive = False
-        self.report, self.is_done = "", False
+        self.report, self.is_done, self.latecomers = "", False, []
 
     # --- tools ---
 
@@ -135,6 +135,8 @@ class Operator:
         for machine in down:
             if machine.keys is None and DISK_LOST.says("[set aside]"):
                 self.set_aside(machine)
+            if machine in self.latecomers and ALL_LOST.says("only a running node in `peers`"):
+                write(machine.drop_in("restore.conf"), f"[cluster]\npeers = {self.seat.name}={self.seat.host}:8300\n")
             self.start(machine)
         return bool(down)
 
@@ -168,6 +170,7 @@ class Operator:
 
     def all_nodes_are_lost(self):
         self.have_started_early = bool(self.site.running())
+        self.latecomers = [machine for machine in self.site.machines if machine.is_missing]
         for machine in self.present():
             if machine.has_orphaned_storage and ALL_LOST.says("[set it aside]"):
                 machine.set_storage_aside()
@@ -330,5 +333,7 @@ class Operator:
         for _ in range(STEPS_MAX):
             wait_for(self.take_a_step, "a step that helps")
             if self.is_done:
+                for machine in self.latecomers:
+                    machine.drop_in("restore.conf").unlink(missing_ok=True)
                 return
         raise AssertionError("the advice leads in a circle")
