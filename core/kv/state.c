@@ -7,8 +7,8 @@
 #include "kv/lease.h"
 #include "kv/receipt.h"
 
-/* The first versions of the states that need commands of version 4 to 8. */
-enum { NEEDS_4 = 3, NEEDS_5 = 7, NEEDS_6 = 11, NEEDS_7 = 15, NEEDS_8 = 19 };
+/* The first versions of the states that need commands of version 4 to 9. */
+enum { NEEDS_4 = 3, NEEDS_5 = 7, NEEDS_6 = 11, NEEDS_7 = 15, NEEDS_8 = 19, NEEDS_9 = 23 };
 
 enum { LARGE_BITS = KV_LARGE_KEY | KV_LARGE_VALUE, TIME_AND_TRANSACTIONS = 3 };
 
@@ -36,9 +36,10 @@ void kv_state_encode(uint8_t *to, const struct kv_state *state, const struct kv_
     dkv_assert(state->needs_version_5 || !state->needs_version_6);
     dkv_assert(state->needs_version_6 || state->version_7_since_ms == 0);
     dkv_assert(state->version_7_since_ms != 0 || !state->needs_version_8);
+    dkv_assert(state->needs_version_8 || !state->needs_version_9);
     to[0] = (uint8_t)(1 + state->is_v2);
     if (state->needs_version_8)
-        to[0] = (uint8_t)(NEEDS_8 + state->large);
+        to[0] = (uint8_t)((state->needs_version_9 ? NEEDS_9 : NEEDS_8) + state->large);
     else if (state->needs_version_6)
         to[0] = (uint8_t)((state->version_7_since_ms != 0 ? NEEDS_7 : NEEDS_6) + state->large);
     else if (state->needs_version_4)
@@ -121,7 +122,7 @@ int kv_state_decode(struct dkv_slice value, const struct kv_home *home, struct k
 {
     const uint8_t *at = value.data;
 
-    if (value.len > 0 && (at[0] < 1 || at[0] > NEEDS_8 + LARGE_BITS))
+    if (value.len > 0 && (at[0] < 1 || at[0] > NEEDS_9 + LARGE_BITS))
         return DKV_ENOTSUP;
     if (value.len == 0 || value.len != size_of_version(at[0]))
         return DKV_ECORRUPT;
@@ -135,6 +136,7 @@ int kv_state_decode(struct dkv_slice value, const struct kv_home *home, struct k
     state_out->needs_version_5 = at[0] >= NEEDS_5;
     state_out->needs_version_6 = at[0] >= NEEDS_6;
     state_out->needs_version_8 = at[0] >= NEEDS_8;
+    state_out->needs_version_9 = at[0] >= NEEDS_9;
     state_out->large = at[0] >= NEEDS_4 ? (uint8_t)((at[0] - NEEDS_4) & LARGE_BITS) : 0;
     decode_v2(value, state_out);
     return is_elsewhere(at, home) ? KV_EELSEWHERE : DKV_OK;

@@ -23,6 +23,7 @@
  *   | u64 key_revision | u64 version_7_since_ms
  *
  * Version 19, plus those bits, has the same fields, and follows the first command of version 8.
+ * Version 23, plus those bits, follows the first command of version 9.
  *
  * All is the same on every node but the id of the data directory, which tells a storage outside of it that was
  * left behind by an earlier node of the same name: its content is that of another log, whatever the indexes
@@ -78,6 +79,7 @@ struct kv_state {
      * has lost that change.  It is 0 until the first ADVANCE. */
     uint64_t key_revision;
     bool needs_version_8; /* A command of that version was applied, so every member reads it. */
+    bool needs_version_9; /* The same holds for version 9, which implies needs_version_8. */
 
     /* Of keys and values.  It is not stored, so a machine counts the change since it was loaded. */
     int64_t record_bytes;

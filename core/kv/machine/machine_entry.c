@@ -325,6 +325,8 @@ int machine__carry_out(struct kv_machine *m, const struct raft_entry *entry,
         m->next_state.version_7_since_ms = max_u64(m->next_state.clock_ms, 1);
     if (version >= KV_COMMAND_VERSION_8)
         m->next_state.needs_version_8 = true;
+    if (version >= KV_COMMAND_VERSION_9)
+        m->next_state.needs_version_9 = true;
     /* Entries of version 3 must replay to the state that their snapshots have. */
     if (!m->next_state.needs_version_4)
         m->next_state.large = 0;

@@ -8,7 +8,6 @@
 
 #include "base/assert.h"
 #include "kv/log_time.h"
-#include "kv/versions.h"
 #include "replica/addon.h"
 #include "replica/identity/identity.h"
 #include "replica/space.h"
@@ -168,7 +167,7 @@ static void measure(struct replica *r)
     bool lacks_clock;
 
     d->phase = DOWNTIME_NONE;
-    if (from_ms == 0 || r->lease->aging == 0 || replica_common_version(r) < KV_SINCE_DOWNTIME)
+    if (from_ms == 0 || r->lease->aging == 0)
         return;
     passed_ms = time__passed_since_ms(r, from_ms);
     /* The clocks run, so a second answer could differ, and both branches would be skipped. */
@@ -246,7 +245,7 @@ static bool may_have_ended_keys(const struct replica *r)
             return from_ms == 0 || may_be_outage(r, from_ms);
     }
     return (has_keys || d->phase == DOWNTIME_RESTORING) && from_ms != 0 &&
-           replica_common_version(r) >= KV_SINCE_DOWNTIME && may_be_outage(r, from_ms);
+           may_be_outage(r, from_ms);
 }
 
 bool lease__holds_requests(const struct replica *r)

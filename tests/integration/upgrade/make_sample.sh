@@ -77,6 +77,11 @@ write_version_8() {
     add_once 2 "$1" >>"$work/sums"
 }
 
+# write_version_9 PREFIX
+write_version_9() {
+    [ "$minor" -ge 12 ] || return 0
+}
+
 # Restores a new backup, which drops the key that is written after it.
 restore() {
     local query=tokens=backup
@@ -118,6 +123,7 @@ must 2 POST /cluster/members -d '{"name":"n5","role":"learner"}'
 wait_for 60 all_ready || give_up "five nodes are ready"
 write_version_3 old
 write_version_8 old
+write_version_9 old
 restore
 fill_log
 # The entry of this restore stays in the log of n3, which takes no later snapshot.
@@ -136,6 +142,7 @@ for k in 1 2 3; do must 2 PUT "/kv/new/key$k" -d "value $k"; done
 must 2 DELETE /kv/new/key2
 write_version_3 new
 write_version_8 new
+write_version_9 new
 wait_for 60 nodes_agree 2 3 4 5 || give_up "the running nodes have caught up"
 
 content 2 >"$work/content"
