@@ -83,9 +83,9 @@ void service_list_fini(struct service_list *list);
 struct service_count {
     struct buf prefix;
     struct service_bounds bounds;
-    /* In: 0 counts the present, which may move meanwhile.  Out: all changes up to it are counted. */
+    /* In: 0 counts the present.  Out: the revision at which all results hold. */
     uint64_t revision;
-    bool checks_undo; /* It reads the present values for that, and needs the right to. */
+    bool checks_undo; /* It reads the values for that, and needs the right to. */
 
     /* Results. */
     uint64_t count;
@@ -96,6 +96,7 @@ struct service_count {
     /* The service's own. */
     struct service_op *op;
     service_done_fn *done;
+    bool is_present; /* The caller has named no revision. */
     struct history_delete_size size;
     struct kv_summary summary;
     struct service_range_count blocks;

@@ -59,6 +59,6 @@ async def list(self: BaseClient, prefix: str = "", *, start: str | None = None, 
 
 async def count(self: BaseClient, prefix: str = "", *, start: str | None = None, end: str | None = None,
                 revision: int | None = None, timeout: Seconds | None = None) -> int:
-    """Counts the keys that `list` would read. Without a `revision`, it may include writes that happen meanwhile."""
+    """Counts the keys that `list` would read, at `revision` or else at the newest one."""
     request = Request(Kind.READ, "GET", "/kv/", range_of(prefix, start, end, revision) | {"count": 1})
     return int((await call(self._transport, request, await self._transport.deadline(timeout))).json()["count"])

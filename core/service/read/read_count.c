@@ -129,7 +129,7 @@ static void find_growth(struct count_state *s)
                                         .after = s->count->revision,
                                         .through = s->part.count.since,
                                         .epoch = s->epoch};
-    if (s->count->revision == 0 || s->growth.after >= s->growth.through) {
+    if (s->growth.after >= s->growth.through) {
         end_part(s->op, DKV_OK);
         return;
     }
@@ -157,9 +157,7 @@ static void on_scanned(struct service_op *op, int status)
         s->done(op, status);
         return;
     }
-    /* To the scan, revision 0 has meant whatever the storage had. */
-    if (s->part.revision != 0)
-        history_part_keep(service_history(op->service), &s->part);
+    history_part_keep(service_history(op->service), &s->part);
     find_growth(s);
 }
 
@@ -184,12 +182,14 @@ static void begin_part(struct service_op *op, int status)
     struct count_state *s = state_of(op);
     const struct service_range_count *count = s->count;
     /* The history can correct a count, but cannot tell which key was the newest. */
-    const struct blocks_query query = {
-        .keys = {reads_slice(&s->first), reads_slice(&s->end)},
-        .needs_newest = count->needs_newest,
-        .excludes_deletes = s->excludes_deletes,
-        .revision_max = count->needs_newest && count->revision != 0 ? count->revision : UINT64_MAX};
-    bool is_empty = s->end.len > 0 && kv_key_compare(query.keys.first, query.keys.end) >= 0;
+    const struct blocks_query query = {.keys = {reads_slice(&s->first), reads_slice(&s->end)},
+                                       .needs_newest = count->needs_newest,
+                                       .excludes_deletes = s->excludes_deletes,
+                                       .revision_max =
+                                           count->needs_newest ? count->revision : UINT64_MAX};
+    /* At revision 0 nothing was written yet, and to a scan it would mean the present. */
+    bool is_empty = count->revision == 0 ||
+                    (s->end.len > 0 && kv_key_compare(query.keys.first, query.keys.end) >= 0);
 
     service_spend(op->service, LOOKUP_WORK);
     if (status == DKV_OK)
@@ -206,6 +206,18 @@ static void begin_part(struct service_op *op, int status)
 }
 
 /* --- the operation --- */
+
+/* The revision is chosen in the turn of the first lookup, when no block is newer than it. */
+static void begin_first_part(struct service_op *op, int status)
+{
+    struct service_range_count *count = state_of(op)->count;
+
+    if (count->revision == 0) {
+        service_pin(op);
+        count->revision = op->past.pin.revision;
+    }
+    begin_part(op, status);
+}
 
 void service_read_count(struct service_op *op, struct service_range_count *count,
                         service_done_fn *done)
@@ -228,7 +240,7 @@ void service_read_count(struct service_op *op, struct service_range_count *count
         service_bounds_end_of_prefix(&s->end, count->keys.key);
     op->query = &s->scan;
     op->is_list = true;
-    service_defer(op, begin_part);
+    service_defer(op, begin_first_part);
 }
 
 void service_range_count_fini(struct service_range_count *count)

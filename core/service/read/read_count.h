@@ -11,9 +11,9 @@
 struct service_range_count {
     /* Not a KV_RANGE_KEY. */
     struct kv_range keys;
-    /* 0: each part of the range is counted at the revision that is then the newest. */
+    /* 0 becomes the newest revision, which is then pinned as by service_pin. */
     uint64_t revision;
-    /* With a revision, this scans the blocks that have changed since. */
+    /* This scans the blocks that have changed since the revision. */
     bool needs_newest;
     /* Runs while a long count moves on.  It may be NULL, and must not end the operation. */
     void (*on_progress)(struct service_op *op);

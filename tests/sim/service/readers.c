@@ -210,11 +210,13 @@ static void on_counted(struct service_op *op, int status)
     status = call_answer(&c->call, "count answered", status);
     if (status == DKV_OK)
         call_check_rights(&c->call, c->count.newest, "a count");
-    if (status == DKV_OK && c->revision != 0) {
-        changes_keys_at(w, &c->keys, c->revision, &c->got);
+    if (status == DKV_OK) {
+        changes_keys_at(w, &c->keys, c->count.revision, &c->got);
         if (c->got.count != c->count.count)
             world_fail(w, c->call.node->number, "S-2: a count at revision %llu is %llu, not %zu",
-                       U(c->revision), U(c->count.count), c->got.count);
+                       U(c->count.revision), U(c->count.count), c->got.count);
+    }
+    if (status == DKV_OK && c->revision != 0) {
         check_read_rights(c, "a count");
         w->judged[JUDGED_PAST_READS]++;
     }

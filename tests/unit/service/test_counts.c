@@ -134,16 +134,19 @@ static int run_count(struct service_range_count *count, void (*between)(void))
 
 static void check_count(struct service_range_count count, void (*between)(void))
 {
-    const uint16_t *state = model[count.revision != 0 ? count.revision : visible()];
+    const uint64_t least = count.revision != 0 ? count.revision : visible();
     uint64_t keys = 0, newest = 0;
+    const uint16_t *state;
 
+    assert_int_equal(run_count(&count, between), DKV_OK);
+    assert_in_range(count.revision, least, visible());
+    state = model[count.revision];
     for (unsigned i = 0; i < NAMES; i++) {
         if (state[i] == 0 || !kv_range_contains(&count.keys, name_of(i)))
             continue;
         keys++;
         newest = state[i] > newest ? state[i] : newest;
     }
-    assert_int_equal(run_count(&count, between), DKV_OK);
     assert_int_equal(count.count, keys);
     if (count.needs_newest)
         assert_int_equal(count.newest, newest);
@@ -179,7 +182,7 @@ static void check_random_counts(unsigned rounds)
         if (pick(5) != 0)
             count.revision = pick(3) == 0 ? visible() : oldest + pick(visible() - oldest + 1);
         world.hooks->holds_scans = pick(2) == 0;
-        check_count(count, count.revision != 0 ? write_by_chance : NULL);
+        check_count(count, write_by_chance);
     }
 }
 

@@ -351,6 +351,71 @@ static void test_a_count_does_not_span_a_restore(void **state)
     service_op_close(&client.caller.op);
 }
 
+static void delete_a_key(void)
+{
+    write_numbered(KV_OP_DELETE, steps, steps + 1, 0);
+    steps++;
+}
+
+static void overrun_later(void)
+{
+    if (++steps == 3)
+        overrun();
+}
+
+static void count_beside(void (*between)(void))
+{
+    begin();
+    steps = 0;
+    service_count(&client.caller.op, &client.count, SERVICE_STALE, done);
+    assert_int_equal(finish(between), DKV_OK);
+    service_op_close(&client.caller.op);
+}
+
+static void test_a_count_of_the_present_is_that_of_its_revision(void **state)
+{
+    (void)state;
+    write_numbered(KV_OP_PUT, 0, 4500, 0);
+    count_beside(delete_a_key);
+    assert_true(client.count.revision < last_revision);
+    assert_int_equal(client.count.count, 4500 - (client.count.revision - BASE - 4500));
+}
+
+static void test_a_count_of_the_present_outlives_its_revision(void **state)
+{
+    (void)state;
+    write_numbered(KV_OP_PUT, 0, 4500, 0);
+    count_beside(overrun_later);
+    assert_true(client.count.count == 4500 && client.count.revision == BASE + 4540);
+}
+
+static int summarize_one_key(struct dkv_reader *reader, struct dkv_summary *summary)
+{
+    (void)reader;
+    summary->count = 1;
+    summary->revision = BASE + 2;
+    return DKV_OK;
+}
+
+/* An apply thread stores a batch before it moves the window. */
+static void test_a_summary_counts_only_what_is_visible(void **state)
+{
+    static struct dkv_storage_ops ops;
+
+    (void)state;
+    ops = *world.serving->store.ops;
+    ops.summary = summarize_one_key;
+    world.serving->store.ops = &ops;
+    world.serving->store.caps |= DKV_CAP_SUMMARY;
+    write_numbered(KV_OP_PUT, 0, 2, 0);
+    count_beside(NULL);
+    assert_true(client.count.count == 1 && client.count.revision == BASE + 2);
+    add_write(KV_OP_DELETE, slice_of("k00000"), slice_of(""));
+    apply(DKV_EUNCERTAIN);
+    count_beside(NULL);
+    assert_true(client.count.count == 2 && client.count.revision == BASE + 2);
+}
+
 static void test_a_page_ends_where_a_restore_begins(void **state)
 {
     (void)state;
@@ -451,6 +516,9 @@ int main(void)
         WITH(test_future_and_compacted_revisions),
         WITH(test_a_list_of_the_present_outlives_its_revision),
         WITH(test_a_count_does_not_span_a_restore),
+        WITH(test_a_count_of_the_present_is_that_of_its_revision),
+        WITH(test_a_count_of_the_present_outlives_its_revision),
+        WITH(test_a_summary_counts_only_what_is_visible),
         WITH(test_a_page_ends_where_a_restore_begins),
         WITH(test_a_common_prefix_costs_one_seek),
         WITH(test_waiting_for_a_revision),
