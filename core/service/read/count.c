@@ -5,9 +5,8 @@
 
 #include <string.h>
 
-#include "history/past.h"
 #include "service/auth/rights.h"
-#include "service/read/reads.h"
+#include "service/read/history_jobs.h"
 
 static struct service_count *count_of(const struct service_op *op)
 {
