@@ -18,6 +18,9 @@ struct evbuffer;
 #define FRAME_HEADER_BYTES 24u
 #define FRAME_PAYLOAD_MAX  (9u << 20) /* the largest value, its entry and its message */
 
+/* Each type is below this limit, and has a row in core/replica/frames.c. */
+enum { FRAME_TYPE_LIMIT = 128 };
+
 enum frame_type { /* append-only: on the wire */
                   FRAME_HELLO = 1,
                   FRAME_HELLO_ANSWER = 2,

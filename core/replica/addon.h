@@ -32,8 +32,6 @@ struct replica_addon {
     void (*end_turn)(struct replica *r);   /* when r->role and r->term are up to date */
     enum request_kind request_kind;
     void (*ask)(struct replica *r, struct request *request);
-    enum frame_type first_frame, last_frame;
-    void (*on_frame)(struct replica *r, raft_id from, uint8_t type, const struct blob *payload);
 
     /* In both, r->state is the new state. */
     void (*batch_applied)(struct replica *r, const struct kv_batch *batch);

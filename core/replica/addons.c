@@ -1,4 +1,4 @@
-/* The list of the add-ons, and the way of requests and frames to them. */
+/* The list of the add-ons, and the way of requests to them. */
 #include "replica/loop.h"
 
 #include "base/assert.h"
@@ -26,15 +26,4 @@ void addons__ask(struct replica *r, struct request *request)
         }
     }
     dkv_assert(!"a module or an add-on takes each kind of request");
-}
-
-void addons__on_frame(struct replica *r, raft_id from, uint8_t type, const struct blob *payload)
-{
-    for (const struct replica_addon *const *at = r->addons; *at != NULL; at++) {
-        if ((*at)->on_frame != NULL && type >= (*at)->first_frame && type <= (*at)->last_frame) {
-            (*at)->on_frame(r, from, type, payload);
-            return;
-        }
-    }
-    r->frames_refused++;
 }

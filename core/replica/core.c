@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "net/hello.h"
 
 uint64_t replica__now(struct replica *r)
 {
@@ -26,7 +27,9 @@ void replica__fail(struct replica *r, int exit_code, const char *fmt, ...)
 bool replica__send(struct replica *r, raft_id to, enum frame_type type, const struct buf *payload)
 {
     struct replica_peer *peer = replica__peer(r, to);
-    bool is_queued = r->config.ops->send(r->config.ctx, to, type, payload);
+    unsigned release = peer != NULL && peer->release != 0 ? peer->release : NET_RELEASE_MIN;
+    bool is_queued = r->frames.kinds[type].first_release <= release &&
+                     r->config.ops->send(r->config.ctx, to, type, payload);
 
     if (is_queued && peer != NULL)
         peer->client.unsent_bytes += payload->len;

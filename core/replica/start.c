@@ -483,6 +483,7 @@ int replica_open(const struct replica_config *config, replica_restore_fn *restor
     if (config->etcd_url == NULL)
         r->config.etcd_url = "";
     r->env = config->env;
+    r->frames.kinds = replica__frame_kinds;
     time__open(r);
     lease__open(r);
     addons__open(r);

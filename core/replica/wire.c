@@ -4,8 +4,6 @@
 
 #include "base/codec.h"
 #include "base/mem.h"
-#include "kv/command.h"
-#include "replica/relay.h"
 
 enum { ENTRY_HEADER_BYTES = 13 };
 
@@ -120,41 +118,6 @@ void wire_encode(struct buf *to, const struct raft_message *m, wire_entry_fn *en
     buf_add_u32(to, m->count);
     for (uint32_t i = 0; i < m->count; i++)
         encode_entry(to, entry(ctx, m, i));
-}
-
-/* A follower forwards renewals and writes in separate frames. */
-static bool has_renewals(const struct buf *payload)
-{
-    struct decoder d = decoder_of(payload->data, payload->len);
-    struct relay_write first;
-
-    return relay_write_next(&d, &first) &&
-           kv_command_peek_op(first.command, first.command_len) == KV_OP_RENEW;
-}
-
-bool wire_is_urgent(enum frame_type type, const struct buf *payload)
-{
-    switch (type) {
-    case FRAME_FORWARD_RESULT:
-        return true;
-    case FRAME_FORWARD:
-        return has_renewals(payload);
-    case FRAME_RAFT:
-        return payload->data[0] != RAFT_MSG_APPEND;
-    case FRAME_RENEWED:
-    case FRAME_RENEWED_ACK:
-    case FRAME_RENEWALS_WANTED:
-    case FRAME_RENEWALS:
-    case FRAME_SNAPSHOT_ACK:
-    case FRAME_RETAIN:
-    case FRAME_CLOCK_WANTED:
-    case FRAME_TIMING:
-    case FRAME_CHOSEN:
-    case FRAME_CLOCK:
-        return true;
-    default:
-        return false;
-    }
 }
 
 void wire_entries_fini(struct wire_entries *entries)

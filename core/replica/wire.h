@@ -12,16 +12,12 @@
 
 #include "base/blob.h"
 #include "base/buf.h"
-#include "net/frame.h"
 #include "raft/message.h"
 
 /* Gives entry i of an APPEND that is to be sent. */
 typedef const struct raft_entry *wire_entry_fn(void *ctx, const struct raft_message *m, uint32_t i);
 
 void wire_encode(struct buf *to, const struct raft_message *m, wire_entry_fn *entry, void *ctx);
-/* Whether a frame overtakes those with values.  It must be short, because it is sent in one piece.
- * Entries keep their order, or they would have to be sent again. */
-bool wire_is_urgent(enum frame_type type, const struct buf *payload);
 
 /* Entries of a decoded APPEND; kept from message to message.  Zero-initialised is empty. */
 struct wire_entries {

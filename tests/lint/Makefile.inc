@@ -3,7 +3,7 @@ dist_check_SCRIPTS += \
     tests/lint/check_abi.sh \
     tests/lint/check_advice.sh \
     tests/lint/check_build.sh \
-    tests/lint/check_format.sh \
+    tests/lint/check_format.sh tests/lint/check_frames.sh \
     tests/lint/check_guide.sh \
     tests/lint/check_includes.sh \
     tests/lint/check_languages.sh \

@@ -101,7 +101,7 @@ static bool send_frame(void *ctx, raft_id peer, enum frame_type type, const stru
     /* Nothing but the connection keeps a write that is passed on from being done twice. */
     bool is_write = type == FRAME_FORWARD || type == FRAME_FORWARD_IN_TERM;
     uint64_t twice = is_write ? 0 : w->plan->settings.duplicate_ppm;
-    bool is_urgent = wire_is_urgent(type, payload);
+    bool is_urgent = replica_frame_is_urgent(type, payload);
     uint32_t to = place_of(peer);
     struct link *links = w->links[n->number];
     uint64_t line_us;
@@ -222,6 +222,7 @@ static void introduce(const struct node *a, struct node *b)
         replica_remembered(b->host->replica, &a->host->remembers[b->number]);
     replica_peer_http(b->host->replica, a->id, "127.0.0.1:1", "fake");
     replica_peer_reads(b->host->replica, a->id, a->host->entry_version);
+    replica_peer_release(b->host->replica, a->id, NET_RELEASE);
 }
 
 void net_connect(struct world *w, uint32_t from, uint32_t to)

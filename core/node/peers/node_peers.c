@@ -6,7 +6,6 @@
 #include "base/log.h"
 #include "base/slowlog.h"
 #include "node/node_private.h"
-#include "replica/wire.h"
 
 _Static_assert((int)ADMISSION_PEERS_MAX <= (int)LINKS_MAX, "each peer needs a link");
 _Static_assert(ADMISSION_LISTEN_US >= (LINK_RETRY_MAX_MS + 200) * 1000,
@@ -19,7 +18,7 @@ static bool send_frame(void *ctx, raft_id to, enum frame_type type, const struct
     struct node *n = ctx;
 
     return n->links != NULL &&
-           links_send(n->links, to, type, payload, wire_is_urgent(type, payload));
+           links_send(n->links, to, type, payload, replica_frame_is_urgent(type, payload));
 }
 
 static uint64_t unsent_bytes(void *ctx, raft_id peer)

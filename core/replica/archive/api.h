@@ -28,6 +28,7 @@ bool archive__is_advancing(const struct replica *r);
 void archive__ask_flush(struct replica *r, struct request *request);
 
 /* frames.c */
-void archive__on_frame(struct replica *r, raft_id from, uint8_t type, const struct blob *payload);
+bool archive__on_progress(struct replica *r, const struct peer_frame *frame);
+bool archive__on_flush(struct replica *r, const struct peer_frame *frame);
 
 #endif

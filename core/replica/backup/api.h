@@ -13,6 +13,15 @@
 /* state.c */
 extern const struct replica_addon backup__addon;
 
+/* spread.c */
+bool spread__on_chunk(struct replica *r, const struct peer_frame *frame);
+bool spread__on_ack(struct replica *r, const struct peer_frame *frame);
+bool spread__on_drop(struct replica *r, const struct peer_frame *frame);
+
+/* frames.c */
+bool frames__on_order(struct replica *r, const struct peer_frame *frame);
+bool frames__on_outcome(struct replica *r, const struct peer_frame *frame);
+
 /* founding.c */
 /* The cluster begins with a restore, of a backup or by a survivor, which this node has not applied. */
 bool backup__awaits_restore(const struct replica *r);

@@ -159,34 +159,35 @@ void spread__drop(struct replica *r)
         (void)replica__send(r, c->targets[i].id, FRAME_RESTORE_DROP, &r->frame);
 }
 
-void spread__on_ack(struct replica *r, raft_id from, const struct blob *payload)
+bool spread__on_ack(struct replica *r, const struct peer_frame *frame)
 {
     struct backup_coordinator *c = &r->backup->coordinator;
-    struct backup_target *target = find_target(c, from);
+    struct backup_target *target = find_target(c, frame->from);
     struct backup_outcome outcome;
     uint64_t stored;
     bool is_valid;
-    struct decoder d = decoder_of(payload->bytes, payload->len);
+    struct decoder d = frame_decoder(frame);
 
+    if (!backup__wake(r))
+        return true;
     is_valid = frames__take_outcome(&d, &outcome);
     stored = decoder_u64(&d);
-    if (!is_valid || d.failed) {
-        r->frames_refused++;
-        return;
-    }
+    if (!is_valid || d.failed)
+        return false;
     if (c->phase < RESTORE_SPREAD || c->id != outcome.id || target == NULL ||
         stored > c->info.bytes)
-        return;
+        return true;
     if (outcome.status != DKV_OK) {
         target->refusal = outcome;
         target->acked = 0;
-        return;
+        return true;
     }
     if (stored > target->acked || stored == c->info.bytes)
         target->progress_us = r->now_us;
     target->is_due = target->is_due ||
                      ((stored != target->acked || target->is_polled) && stored < c->info.bytes);
     target->acked = stored;
+    return true;
 }
 
 /* --- the other members --- */
@@ -232,39 +233,42 @@ static void receive(struct replica *r, raft_id from, uint64_t id, uint64_t size,
     stage__store(r, offset + bytes.len == size);
 }
 
-void spread__on_chunk(struct replica *r, raft_id from, const struct blob *payload)
+bool spread__on_chunk(struct replica *r, const struct peer_frame *frame)
 {
     struct backup_staged *staged;
     uint64_t id, size, offset;
-    struct decoder d = decoder_of(payload->bytes, payload->len);
+    struct decoder d = frame_decoder(frame);
 
+    if (!backup__wake(r))
+        return true;
     id = decoder_u64(&d);
     size = decoder_u64(&d);
     offset = decoder_u64(&d);
-    if (d.failed || id == 0 || offset > size || decoder_left(&d) > size - offset) {
-        r->frames_refused++;
-        return;
-    }
+    if (d.failed || id == 0 || offset > size || decoder_left(&d) > size - offset)
+        return false;
     staged = staged__find(r, id);
     if (staged__outcome(r, id) != NULL || (staged != NULL && staged->is_dropped)) {
-        acknowledge(r, from, id, 0, BACKUP_EREFUSED, "that restore has ended");
+        acknowledge(r, frame->from, id, 0, BACKUP_EREFUSED, "that restore has ended");
     } else if (staged != NULL) {
         staged->used_us = r->now_us;
-        acknowledge(r, from, id, size, DKV_OK, "");
+        acknowledge(r, frame->from, id, size, DKV_OK, "");
     } else {
-        receive(r, from, id, size, offset, (struct dkv_slice){d.at, decoder_left(&d)});
+        receive(r, frame->from, id, size, offset, (struct dkv_slice){d.at, decoder_left(&d)});
     }
+    return true;
 }
 
-void spread__on_drop(struct replica *r, const struct blob *payload)
+bool spread__on_drop(struct replica *r, const struct peer_frame *frame)
 {
     const struct backup_coordinator *c = &r->backup->coordinator;
     uint64_t id;
-    struct decoder d = decoder_of(payload->bytes, payload->len);
+    struct decoder d = frame_decoder(frame);
 
+    if (!backup__wake(r))
+        return true;
     id = decoder_u64(&d);
     if (id == 0 || (c->phase != RESTORE_NONE && c->id == id))
-        r->frames_refused++;
-    else
-        staged__end(r, id, BACKUP_EREFUSED, "the coordinator has given up");
+        return false;
+    staged__end(r, id, BACKUP_EREFUSED, "the coordinator has given up");
+    return true;
 }

@@ -118,26 +118,10 @@ static void take_request(struct replica *r, struct request_backup *request)
     }
 }
 
-static void backup__on_frame(struct replica *r, raft_id from, uint8_t type,
-                             const struct blob *payload)
+bool backup__wake(struct replica *r)
 {
-    if (replica__peer(r, from) == NULL) {
-        r->frames_refused++;
-        return;
-    }
-    if (r->backup->is_cancelled)
-        return;
-    r->needs_turn = true;
-    if (type == FRAME_RESTORE_CHUNK)
-        spread__on_chunk(r, from, payload);
-    else if (type == FRAME_RESTORE_ACK)
-        spread__on_ack(r, from, payload);
-    else if (type == FRAME_RESTORE_DROP)
-        spread__on_drop(r, payload);
-    else if (type == FRAME_RESTORE_ORDER)
-        frames__on_order(r, from, payload);
-    else
-        frames__on_outcome(r, from, payload);
+    r->needs_turn = r->needs_turn || !r->backup->is_cancelled;
+    return !r->backup->is_cancelled;
 }
 
 static void backup__turn(struct replica *r)
@@ -197,9 +181,6 @@ const struct replica_addon backup__addon = {
     .end_turn = backup__turn,
     .request_kind = REQUEST_BACKUP,
     .ask = ask,
-    .first_frame = FRAME_RESTORE_CHUNK,
-    .last_frame = FRAME_RESTORE_OUTCOME,
-    .on_frame = backup__on_frame,
     .apply_restore = install__take,
     .view = backup__view,
     .answers[ADDON_BLOCKS_WRITES] = backup__blocks_writes,

@@ -7,4 +7,10 @@
 
 extern const struct replica_addon undo__addon;
 
+/* fetch.c */
+bool undo__on_chunk(struct replica *r, const struct peer_frame *frame);
+
+/* supply.c */
+bool undo__on_wanted(struct replica *r, const struct peer_frame *frame);
+
 #endif

@@ -221,23 +221,12 @@ static void undo__turn(struct replica *r)
         run_writer(r);
 }
 
-static void on_frame(struct replica *r, raft_id from, uint8_t type, const struct blob *payload)
-{
-    if (type == FRAME_HISTORY_WANTED)
-        undo__on_wanted(r, from, payload);
-    else
-        undo__on_chunk(r, from, payload);
-}
-
 const struct replica_addon undo__addon = {
     .open = undo__open,
     .recover = undo__recover,
     .close = undo__close,
     .check = undo__check,
     .begin_turn = undo__turn,
-    .first_frame = FRAME_HISTORY_WANTED,
-    .last_frame = FRAME_HISTORY,
-    .on_frame = on_frame,
     .content_replaced = undo__note_reach,
     .free_space = undo__free_space,
     .answers[ADDON_IS_FREEING_SPACE] = undo__is_freeing_space,

@@ -73,7 +73,13 @@ struct undo_transfer {
 };
 
 /* All but the first are about the oldest unanswered request. */
-enum transfer_outcome { TRANSFER_GOES_ON, TRANSFER_CHANGED, TRANSFER_LATER, TRANSFER_LACKS };
+enum transfer_outcome {
+    TRANSFER_GOES_ON,
+    TRANSFER_CHANGED,
+    TRANSFER_LATER,
+    TRANSFER_LACKS,
+    TRANSFER_INVALID
+};
 
 struct undo_fetch {
     bool has_gap;
@@ -123,7 +129,6 @@ struct undo_state {
 /* fetch.c */
 void undo__fetch(struct replica *r);
 bool undo__can_retry(const struct replica *r); /* A member in reach may have a postponed gap. */
-void undo__on_chunk(struct replica *r, raft_id from, const struct blob *payload);
 void undo__take_result(struct replica *r, struct undo_job *job);
 
 /* transfer.c */
@@ -142,8 +147,5 @@ uint64_t undo__next_revision(const struct undo_transfer *t);
 /* Gives the chunks of that file that have arrived. */
 void undo__take_arrived(struct undo_transfer *t, struct list *chunks_out);
 void undo__free_chunks(struct undo_transfer *t, struct list *chunks);
-
-/* supply.c */
-void undo__on_wanted(struct replica *r, raft_id from, const struct blob *payload);
 
 #endif

@@ -202,10 +202,8 @@ static enum transfer_outcome take_chunk(struct replica *r, struct decoder *d)
     size_t len = decoder_left(d);
 
     if (d->failed || len == 0 || at.offset + len > total || after >= at.revision ||
-        through < at.revision) {
-        r->frames_refused++;
-        return TRANSFER_LACKS;
-    }
+        through < at.revision)
+        return TRANSFER_INVALID;
     if (at.offset == 0) {
         t->file = (struct history_span){f->gap.base, after, through};
         t->total = total;

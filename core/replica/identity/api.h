@@ -25,8 +25,8 @@ const struct buf *identity__context_after(struct replica *r, const struct raft_c
 /* In each turn, before writes are proposed. */
 void identity__turn(struct replica *r);
 void identity__peer_ready(struct replica *r, raft_id peer);
-void identity__on_announcement(struct replica *r, const struct peer_frame *frame);
-void identity__on_rival(struct replica *r, const struct peer_frame *frame);
+bool identity__on_announcement(struct replica *r, const struct peer_frame *frame);
+bool identity__on_rival(struct replica *r, const struct peer_frame *frame);
 bool identity__is_foreign(const struct replica *r, raft_id peer);
 
 /* A new cluster takes no write before it has its identity. */

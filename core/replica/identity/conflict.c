@@ -232,7 +232,7 @@ void replica_hear_probed(struct replica *r, const char *name, const struct clust
     }
 }
 
-void identity__on_rival(struct replica *r, const struct peer_frame *frame)
+bool identity__on_rival(struct replica *r, const struct peer_frame *frame)
 {
     struct rival rival = {0};
     struct decoder d = frame_decoder(frame);
@@ -245,15 +245,14 @@ void identity__on_rival(struct replica *r, const struct peer_frame *frame)
     age_us = decoder_u64(&d);
     flags = decoder_u8(&d);
     fences_lifted = decoder_u32(&d);
-    if (d.failed) {
-        r->frames_refused++;
-        return;
-    }
+    if (d.failed)
+        return false;
     rival.met_us = age_us < r->now_us ? r->now_us - age_us : 1;
     rival.is_resolved = (flags & FLAG_RESOLVED) != 0;
     if ((flags & FLAG_FENCES) != 0)
         fence(r, &rival, fences_lifted);
     remember(r, &rival);
+    return true;
 }
 
 /* --- the fence in the log --- */

@@ -59,12 +59,12 @@ void lease__time_out_renewals(struct replica *r, uint64_t now_us, int status);
 struct kv_renewal_ages lease__renewal_ages(const struct replica *r, struct kv_timer lease);
 
 /* confirm.c */
-void lease__on_renewed(struct replica *r, const struct peer_frame *frame);
-void lease__on_renewed_ack(struct replica *r, const struct peer_frame *frame);
+bool lease__on_renewed(struct replica *r, const struct peer_frame *frame);
+bool lease__on_renewed_ack(struct replica *r, const struct peer_frame *frame);
 
 /* collect.c */
 void lease__members_changed(struct replica *r, raft_term term); /* Raft's, which may be new */
-void lease__on_renewals_wanted(struct replica *r, const struct peer_frame *frame);
-void lease__on_renewals(struct replica *r, const struct peer_frame *frame);
+bool lease__on_renewals_wanted(struct replica *r, const struct peer_frame *frame);
+bool lease__on_renewals(struct replica *r, const struct peer_frame *frame);
 
 #endif

@@ -84,11 +84,11 @@ void replica__remember_tick(struct replica *r)
     tell(r, 0, true);
 }
 
-void replica__on_acknowledged(struct replica *r, const struct peer_frame *frame)
+bool replica__on_acknowledged(struct replica *r, const struct peer_frame *frame)
 {
     struct decoder d = frame_decoder(frame);
 
-    while (decoder_left(&d) > 0 && !d.failed) {
+    while (decoder_left(&d) > 0) {
         struct replica_acknowledged a;
 
         a.member = decoder_u64(&d);
@@ -96,12 +96,13 @@ void replica__on_acknowledged(struct replica *r, const struct peer_frame *frame)
         a.log_term = decoder_u64(&d);
         a.index = decoder_u64(&d);
         if (d.failed)
-            r->frames_refused++;
-        else if (a.member == r->config.self)
+            return false;
+        if (a.member == r->config.self)
             replica_remembered(r, &a);
         else if (replica__peer(r, a.member) != NULL)
             r->config.ops->remember(r->config.ctx, &a);
     }
+    return true;
 }
 
 void replica_remembered(struct replica *replica, const struct replica_acknowledged *a)
@@ -113,5 +114,5 @@ void replica_remembered(struct replica *replica, const struct replica_acknowledg
     event.remembered.index = a->index;
     (void)replica__now(replica);
     if (a->term != 0 && replica__step(replica, &event) == DKV_EINVAL)
-        replica->frames_refused++;
+        replica->frames.refused++;
 }

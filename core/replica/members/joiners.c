@@ -208,7 +208,7 @@ void replica_wants_to_join(struct replica *replica, const struct replica_member 
         let_in(r, joiner);
 }
 
-void replica__on_joiner(struct replica *r, const struct peer_frame *frame)
+bool replica__on_joiner(struct replica *r, const struct peer_frame *frame)
 {
     struct replica_member who = {0};
     struct decoder d = frame_decoder(frame);
@@ -218,9 +218,10 @@ void replica__on_joiner(struct replica *r, const struct peer_frame *frame)
     (void)decoder_string(&d, who.address, sizeof(who.address));
     who.stays_learner = decoder_left(&d) > 0 && decoder_u8(&d) != 0;
     if (d.failed || who.id == 0 || who.name[0] == '\0')
-        r->frames_refused++;
-    else if (r->role == RAFT_LEADER) /* else the node asks again */
+        return false;
+    if (r->role == RAFT_LEADER) /* else the node asks again */
         replica_wants_to_join(r, &who);
+    return true;
 }
 
 /* It, or another joiner of its name, is a member now.  If it still runs and is none, it asks again. */

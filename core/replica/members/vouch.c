@@ -47,7 +47,7 @@ static struct vouched *place_for(struct replica *r, raft_id id)
     return place;
 }
 
-void replica__on_vouch(struct replica *r, const struct peer_frame *frame)
+bool replica__on_vouch(struct replica *r, const struct peer_frame *frame)
 {
     struct vouched who = {.until_us = r->now_us + VALID_US};
     const struct replica_member *known;
@@ -56,10 +56,11 @@ void replica__on_vouch(struct replica *r, const struct peer_frame *frame)
     who.id = decoder_u64(&d);
     (void)decoder_string(&d, who.name, sizeof(who.name));
     known = replica_member(r, who.id);
-    if (d.failed || replica_member(r, frame->from) == NULL)
-        r->frames_refused++;
-    else if (frame->type == FRAME_VOUCH)
+    if (d.failed)
+        return false;
+    if (frame->type == FRAME_VOUCH)
         *place_for(r, who.id) = who;
     else if (known != NULL && strcmp(known->name, who.name) == 0)
         send_name(r, frame->from, FRAME_VOUCH, who.id, who.name);
+    return true;
 }

@@ -7,4 +7,7 @@
 
 extern const struct replica_addon purge__addon;
 
+/* reports.c */
+bool purge__on_report(struct replica *r, const struct peer_frame *frame);
+
 #endif

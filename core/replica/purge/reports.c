@@ -142,24 +142,22 @@ static struct purge_peer *slot_for(const struct replica *r, raft_id member)
     return slot;
 }
 
-void purge__on_frame(struct replica *r, raft_id from, uint8_t type, const struct blob *payload)
+bool purge__on_report(struct replica *r, const struct peer_frame *frame)
 {
-    struct decoder d = decoder_of(payload->bytes, payload->len);
-    struct purge_peer heard = {.id = from, .heard_us = r->now_us};
+    struct decoder d = frame_decoder(frame);
+    struct purge_peer heard = {.id = frame->from, .heard_us = r->now_us};
     raft_id turn;
 
-    (void)type;
     heard.report.revision = decoder_u64(&d);
     heard.report.progress = (enum purge_progress)decoder_u8(&d);
     heard.report.copied_keys = decoder_u64(&d);
     heard.report.keys = decoder_u64(&d);
     turn = decoder_u64(&d);
     (void)decoder_string(&d, heard.report.error, sizeof(heard.report.error));
-    if (d.failed || heard.report.progress > PURGE_DONE || replica_member(r, from) == NULL) {
-        r->frames_refused++;
-        return;
-    }
-    *slot_for(r, from) = heard;
-    if (from == r->leader)
+    if (d.failed || heard.report.progress > PURGE_DONE)
+        return false;
+    *slot_for(r, frame->from) = heard;
+    if (frame->from == r->leader)
         r->purge->turn = turn;
+    return true;
 }

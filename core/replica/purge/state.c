@@ -152,9 +152,6 @@ const struct replica_addon purge__addon = {
     .end_turn = purge__turn,
     .request_kind = REQUEST_PURGE,
     .ask = purge__ask,
-    .first_frame = FRAME_PURGE,
-    .last_frame = FRAME_PURGE,
-    .on_frame = purge__on_frame,
     .view = purge__view,
     .answers[ADDON_REWRITES_FILES] = purge__rewrites_files,
     /* A rewrite would wait for the view of a scrub, or cancel it. */

@@ -103,7 +103,6 @@ void purge__defragment(struct replica *r);
 
 /* reports.c */
 void purge__exchange_reports(struct replica *r);
-void purge__on_frame(struct replica *r, raft_id from, uint8_t type, const struct blob *payload);
 void purge__list_members(struct replica *r, struct buf *to);
 
 /* objects.c */

@@ -33,7 +33,7 @@ void replica__note_marks(struct replica *r,
                          const struct kv_batch *batch); /* before state follows */
 void replica__compare(struct replica *r);               /* in each turn */
 void replica__compare_tick(struct replica *r);
-void replica__on_digest(struct replica *r, const struct peer_frame *frame);
+bool replica__on_digest(struct replica *r, const struct peer_frame *frame);
 /* A snapshot of that index is sent when another voter has agreed, or none does in time; never while the
  * content is in doubt. */
 void replica__ask_witnesses(struct replica *r);
@@ -54,7 +54,7 @@ void replica__lose_content(struct replica *r, raft_index storage_index, raft_ind
 void replica__rebuild(struct replica *r); /* the next step, if content is missing */
 /* A complete snapshot came from the leader, and the log has what follows it. */
 void replica__rebuild_from(struct replica *r, raft_index index, raft_term term);
-void replica__on_snapshot_wanted(struct replica *r, const struct peer_frame *frame);
+bool replica__on_snapshot_wanted(struct replica *r, const struct peer_frame *frame);
 bool replica__is_behind_itself(const struct replica *r); /* shows less than before the start */
 /* At a start: the content is restored from a file of this node while it takes part in all else. */
 void replica__rebuild_later(struct replica *r, const struct snapshot_file *file);
@@ -67,10 +67,10 @@ void repair__follow_cut(struct replica *r, const struct raft_output *out);
 void replica__repair(struct replica *r); /* in each turn, before Raft is polled */
 void replica__note_read(struct replica *r,
                         const struct wal_read *read); /* it may have found damage */
-void replica__on_entry(struct replica *r, const struct peer_frame *frame);
+bool replica__on_entry(struct replica *r, const struct peer_frame *frame);
 
 /* log_answer.c */
-void replica__on_entry_wanted(struct replica *r, const struct peer_frame *frame);
+bool replica__on_entry_wanted(struct replica *r, const struct peer_frame *frame);
 
 /* log_scrub.c */
 void replica__scrub(struct replica *r); /* the next step, if one is due */

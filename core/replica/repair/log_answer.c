@@ -125,25 +125,24 @@ static void answer_stranger(struct replica *r, raft_id to, const struct raft_ent
     read_for(r, to, wanted, true);
 }
 
-void replica__on_entry_wanted(struct replica *r, const struct peer_frame *frame)
+bool replica__on_entry_wanted(struct replica *r, const struct peer_frame *frame)
 {
-    struct replica_peer *peer = replica__peer(r, frame->from);
+    struct replica_peer *peer = frame->sender;
     struct decoder d = frame_decoder(frame);
     raft_index index;
     raft_term term;
 
     index = decoder_u64(&d);
     term = decoder_u64(&d);
-    if (d.failed || index == 0 || term == 0) {
-        r->frames_refused++;
-        return;
-    }
+    if (d.failed || index == 0 || term == 0)
+        return false;
     if (peer == NULL) {
         answer_stranger(r, frame->from, &(struct raft_entry){.index = index, .term = term});
-        return;
+        return true;
     }
     peer->wanted_index = index;
     peer->wanted_term = term;
     if (!peer->is_looked_up_for && !r->is_stopping)
         look_up(r, peer);
+    return true;
 }

@@ -138,9 +138,8 @@ static bool take_copy(struct replica *r, struct decoder *d, struct raft_entry *e
     return true;
 }
 
-void replica__on_entry(struct replica *r, const struct peer_frame *frame)
+bool replica__on_entry(struct replica *r, const struct peer_frame *frame)
 {
-    struct replica_peer *peer = replica__peer(r, frame->from);
     struct raft_entry entry = {.owner = NULL};
     struct decoder d = frame_decoder(frame);
     uint8_t answer;
@@ -149,17 +148,15 @@ void replica__on_entry(struct replica *r, const struct peer_frame *frame)
     entry.term = decoder_u64(&d);
     answer = decoder_u8(&d);
     if (d.failed || answer < REPAIR_COPY || answer > REPAIR_DAMAGED ||
-        (answer == REPAIR_COPY && !take_copy(r, &d, &entry, frame->payload))) {
-        r->frames_refused++;
-        return;
-    }
-    if (peer == NULL || entry.index != r->repair->log.asked ||
-        entry.term != raft_term_at(r->raft, entry.index))
-        return;
-    peer->repair_answer = (enum repair_answer)answer;
+        (answer == REPAIR_COPY && !take_copy(r, &d, &entry, frame->payload)))
+        return false;
+    if (entry.index != r->repair->log.asked || entry.term != raft_term_at(r->raft, entry.index))
+        return true;
+    frame->sender->repair_answer = (enum repair_answer)answer;
     if (answer == REPAIR_COMPACTED && entry.index > r->repair->log.settled)
         r->repair->log.settled = entry.index;
     r->needs_turn = true;
+    return true;
 }
 
 /* --- nobody sends it --- */

@@ -121,19 +121,17 @@ void replica__ask_for_content(struct replica *r)
 }
 
 /* A node before 0.5 may append a summary of its corrupted snapshot.  It takes a whole file too. */
-void replica__on_snapshot_wanted(struct replica *r, const struct peer_frame *frame)
+bool replica__on_snapshot_wanted(struct replica *r, const struct peer_frame *frame)
 {
-    const struct replica_peer *peer = replica__peer(r, frame->from);
     struct decoder d = frame_decoder(frame);
     raft_index least = decoder_u64(&d);
 
-    if (peer == NULL || d.failed) {
-        r->frames_refused++;
-        return;
-    }
+    if (d.failed)
+        return false;
     if (r->role == RAFT_LEADER && !r->lacks_content && least <= r->state.index &&
-        peer->sender == NULL)
+        frame->sender->sender == NULL)
         replica__send_snapshot(r, frame->from, least);
+    return true;
 }
 
 /* --- the way back --- */

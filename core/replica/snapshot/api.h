@@ -67,7 +67,7 @@ void snapshot__force_cut(struct replica *r, raft_index cut);
 bool snapshot__release_before(struct replica *r, raft_index index);
 
 /* retention.c */
-void snapshot__on_retain(struct replica *r, const struct peer_frame *frame);
+bool snapshot__on_retain(struct replica *r, const struct peer_frame *frame);
 
 /* send.c */
 /* False unless a snapshot is being sent to the peer. */
@@ -80,9 +80,9 @@ void replica__send_snapshot(struct replica *r, raft_id to, raft_index least);
 void replica__stop_snapshot(struct replica *r, raft_id to);
 /* Call it before r->peers follows these members. */
 void snapshot__stop_for_removed(struct replica *r, const struct raft_members *members);
-void replica__on_chunk_ack(struct replica *r, const struct peer_frame *frame);
+bool replica__on_chunk_ack(struct replica *r, const struct peer_frame *frame);
 
 /* receive.c */
-void replica__on_chunk(struct replica *r, const struct peer_frame *frame);
+bool replica__on_chunk(struct replica *r, const struct peer_frame *frame);
 
 #endif

@@ -380,23 +380,22 @@ static bool admit_chunk(struct replica *r, raft_id from, const struct relay_chun
     return true;
 }
 
-void replica__on_chunk(struct replica *r, const struct peer_frame *frame)
+bool replica__on_chunk(struct replica *r, const struct peer_frame *frame)
 {
     struct snapshot_receiver *in = &r->snapshots->receiver;
     struct relay_chunk chunk;
 
     if (relay_chunk_decode(frame->payload->bytes, frame->payload->len, &chunk) != DKV_OK ||
-        !is_possible(&chunk)) {
-        r->frames_refused++;
-        return;
-    }
+        !is_possible(&chunk))
+        return false;
     if (!admit_chunk(r, frame->from, &chunk))
-        return;
+        return true;
     in->round = chunk.round;
     in->silence_us = 0;
     queue_chunk(in, frame->payload, &chunk);
     report_progress(r, &chunk);
     write_next(r);
+    return true;
 }
 
 static void drop_work(struct replica_job *job)

@@ -197,7 +197,7 @@ void snapshot__retention_tick(struct replica *r)
 
 /* --- what the others need --- */
 
-void snapshot__on_retain(struct replica *r, const struct peer_frame *frame)
+bool snapshot__on_retain(struct replica *r, const struct peer_frame *frame)
 {
     struct retention_request request = {.at_us = r->now_us};
     struct decoder d = frame_decoder(frame);
@@ -205,9 +205,9 @@ void snapshot__on_retain(struct replica *r, const struct peer_frame *frame)
     request.first = decoder_u64(&d);
     request.source = decoder_u64(&d);
     if (d.failed || request.first > RAFT_NUMBER_MAX || (request.source != 0 && request.first == 0))
-        r->frames_refused++;
-    else if (replica__peer(r, frame->from) != NULL)
-        record_of(r, frame->from)->request = request;
+        return false;
+    record_of(r, frame->from)->request = request;
+    return true;
 }
 
 bool snapshot__awaits_request(struct replica *r, raft_id peer)

@@ -99,16 +99,13 @@ struct member_report replica__report(const struct replica *r)
         .health = replica__health(r), .access = access_mode(r), .version = PACKAGE_VERSION};
 }
 
-void replica__on_node_info(struct replica *r, const struct peer_frame *frame)
+bool replica__on_node_info(struct replica *r, const struct peer_frame *frame)
 {
-    struct replica_peer *peer = replica__peer(r, frame->from);
+    struct replica_peer *peer = frame->sender;
     struct relay_node_info info;
 
-    if (peer == NULL ||
-        relay_node_info_decode(frame->payload->bytes, frame->payload->len, &info) != DKV_OK) {
-        r->frames_refused++;
-        return;
-    }
+    if (relay_node_info_decode(frame->payload->bytes, frame->payload->len, &info) != DKV_OK)
+        return false;
     /* The next tick may promote a learner that has restored its snapshot. */
     if (peer->member.is_learner && peer->lacks_content && !info.lacks_content)
         r->expiry_us = min_u64(r->expiry_us, r->now_us);
@@ -125,6 +122,7 @@ void replica__on_node_info(struct replica *r, const struct peer_frame *frame)
     peer->report = info.report;
     memcpy(peer->http, info.http, sizeof(peer->http));
     memcpy(peer->storage, info.storage, sizeof(peer->storage));
+    return true;
 }
 
 /* What was sent may have been lost with the connection. */

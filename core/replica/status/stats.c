@@ -47,7 +47,7 @@ void replica_stats(const struct replica *replica, struct replica_stats *stats_ou
     wal_stats(r->wal, &wal);
     *stats_out = (struct replica_stats){.counters = r->counters,
                                         .proposals_pending = client__writes_count(r),
-                                        .frames_refused = r->frames_refused,
+                                        .frames_refused = r->frames.refused,
                                         .leader_for_us = r->now_us - r->leader_since_us,
                                         .wal_sync = wal.sync,
                                         .wal_written_bytes = wal.written_bytes,

@@ -16,8 +16,8 @@ void time__open(struct replica *r);
 void time__close(struct replica *r);
 void time__tick(struct replica *r);
 void time__peer_ready(struct replica *r, raft_id peer);
-void time__on_question(struct replica *r, const struct peer_frame *frame);
-void time__on_answer(struct replica *r, const struct peer_frame *frame);
+bool time__on_question(struct replica *r, const struct peer_frame *frame);
+bool time__on_answer(struct replica *r, const struct peer_frame *frame);
 /* Of the last question for its clock that the peer has answered. */
 struct round_trip time__round_trip(const struct replica *r, raft_id peer);
 /* The median of the members' clocks, since 1970; 0: none of them is set. */

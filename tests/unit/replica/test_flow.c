@@ -56,7 +56,7 @@ static bool send_slowly(void *ctx, raft_id peer, enum frame_type type, const str
     uint64_t *until_us = &net.busy_until_us[from][to];
     struct delayed_frame *frame;
 
-    if (wire_is_urgent(type, payload) || !net.direct.is_reachable(ctx, peer))
+    if (replica_frame_is_urgent(type, payload) || !net.direct.is_reachable(ctx, peer))
         return net.direct.send(ctx, peer, type, payload);
     frame = xcalloc(1, sizeof(*frame));
     *frame = (struct delayed_frame){.from = from, .to = to, .type = type};
