@@ -46,10 +46,11 @@ const struct command commands[] = {
      .details = "It renews the key's lease, and makes no revision. The exit code is 3 if the key "
                 "does not exist, and 4 if it has no lease or is a lock.",
      .example = "dkvctl touch sessions/abc"},
-    {.name = "del", .operands = "KEY", .run = run_del,
-     .flags = FLAGS(FLAG_PREFIX, FLAG_ALL, FLAG_IF_REVISION),
-     .summary = "Delete a key, or all keys with a prefix",
-     .details = "With --prefix it counts the keys and asks first. Deleting more than 10,000 keys "
+    {.name = "del", .operands = "[KEY]", .run = run_del,
+     .flags = FLAGS(FLAG_PREFIX, FLAG_FROM, FLAG_TO, FLAG_ALL, FLAG_IF_REVISION),
+     .summary = "Delete a key, or all keys of a prefix or range",
+     .details = "With --prefix, --from or --to, KEY is a prefix, and it deletes what list shows. "
+                "It counts those keys and asks first. Deleting more than 10,000 keys "
                 "or 32 MiB takes several revisions.",
      .example = "dkvctl del --prefix cache/"},
     {.name = "list", .operands = "[PREFIX]", .run = run_list,
@@ -102,8 +103,8 @@ const struct command commands[] = {
                 "change, with the value that it replaced.",
      .example = "dkvctl history --prefix --limit 20 app/"},
     {.name = "revert", .operands = "KEY", .run = run_revert,
-     .flags = FLAGS(FLAG_PREFIX, FLAG_ALL, FLAG_EXCLUDE, FLAG_EXCLUDE_OPTIONAL, FLAG_REVISION,
-                    FLAG_TIME, FLAG_BY, FLAG_ONLY, FLAG_LEASED, FLAG_PLAN_ONLY),
+     .flags = FLAGS(FLAG_PREFIX, FLAG_FROM, FLAG_TO, FLAG_ALL, FLAG_EXCLUDE, FLAG_EXCLUDE_OPTIONAL,
+                    FLAG_REVISION, FLAG_TIME, FLAG_BY, FLAG_ONLY, FLAG_LEASED, FLAG_PLAN_ONLY),
      .summary = "Take keys back to a revision or a time",
      .details = "It shows what it would create, change and delete, and asks. Then it writes in one "
                 "transaction, or says that it takes several. It skips locks, and leased keys that "

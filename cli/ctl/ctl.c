@@ -34,12 +34,42 @@ static bool has_bound(const struct ctl *ctl, int flag)
     return ctl->args.has[flag] && ctl->args.text[flag][0] != '\0';
 }
 
+static int check_bound(const struct ctl *ctl, int flag)
+{
+    const char *prefix = ctl_operand(ctl, 0).data, *bound = ctl->args.text[flag];
+
+    if (!has_bound(ctl, flag) || slice_begins_with(slice_of(bound), prefix))
+        return CTL_OK;
+    return say_error(
+        CTL_USAGE, "--%s \"%s\" lies outside the prefix; a bound is a whole key, such as \"%s%s\"",
+        flags[flag].name, bound, prefix, bound);
+}
+
 int ctl_check_range(const struct ctl *ctl)
 {
+    if (check_bound(ctl, FLAG_FROM) != CTL_OK || check_bound(ctl, FLAG_TO) != CTL_OK)
+        return CTL_USAGE;
     if (!has_bound(ctl, FLAG_FROM) || !has_bound(ctl, FLAG_TO) ||
         strcmp(ctl->args.text[FLAG_FROM], ctl->args.text[FLAG_TO]) <= 0)
         return CTL_OK;
     return say_error(CTL_USAGE, "--from is above --to; it is the lower bound in either order");
+}
+
+/* An unset variable in a script must not widen the range, even with --yes. */
+int ctl_check_changed_range(const struct ctl *ctl, const char *verb)
+{
+    const struct args *args = &ctl->args;
+    int bound = args->has[FLAG_FROM] && !has_bound(ctl, FLAG_FROM) ? FLAG_FROM : FLAG_TO;
+
+    if (args->has[bound] && !has_bound(ctl, bound))
+        return say_error(CTL_USAGE, "--%s is empty; to %s without this bound, leave it out",
+                         flags[bound].name, verb);
+    if (ctl_operand(ctl, 0).len == 0 && !args->has[FLAG_ALL] &&
+        !(args->has[FLAG_FROM] && args->has[FLAG_TO]))
+        return say_error(CTL_USAGE, "the prefix is empty; add --all to %s every key%s", verb,
+                         args->has[FLAG_FROM] || args->has[FLAG_TO] ? " on that side of the bound"
+                                                                    : "");
+    return ctl_check_range(ctl);
 }
 
 void ctl_add_range(const struct ctl *ctl, struct call *call)

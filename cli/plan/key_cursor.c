@@ -73,6 +73,7 @@ static int fetch_page(struct key_cursor *cursor)
     call->is_text = false;
     call_path(call, "/kv/?leases=1", slice_of(""));
     call_query(call, "prefix", cursor->range);
+    ctl_add_range(cursor->ctl, call);
     if (cursor->revision != 0)
         call_query_number(call, "revision", cursor->revision, "");
     if (cursor->is_stale)

@@ -27,7 +27,7 @@ struct key_cursor {
 };
 
 /* These borrow the key or the prefix.  For a prefix, the revision 0 stands for the present one,
- * which the first page then sets. */
+ * which the first page then sets.  --from and --to narrow a prefix. */
 struct key_cursor key_cursor_of_key(struct ctl *ctl, struct dkv_slice key, uint64_t revision);
 struct key_cursor key_cursor_of_prefix(struct ctl *ctl, struct dkv_slice prefix, uint64_t revision);
 /* Moves to the first key or the next.  Returns the exit code, and has said why it failed. */

@@ -6,8 +6,9 @@
 #include "base/mem.h"
 #include "cli/ctl/target.h"
 
-/* --revision, its number, --only, its list, --all, --prefix, --, the prefix and NULL. */
-enum { FIXED_WORDS = 9 };
+/* --revision, its number, --only, its list, both bounds with their flags, --all, --prefix, --, the
+ * prefix and NULL. */
+enum { FIXED_WORDS = 13 };
 
 static char *copy_text(struct dkv_slice bytes, size_t skipped)
 {
@@ -16,6 +17,15 @@ static char *copy_text(struct dkv_slice bytes, size_t skipped)
     if (bytes.len > skipped)
         buf_add(&text, (const char *)bytes.data + skipped, bytes.len - skipped);
     return buf_to_text(&text);
+}
+
+static size_t add_bound(const struct ctl *ctl, int flag, const char *word, char **words)
+{
+    if (!ctl->args.has[flag])
+        return 0;
+    words[0] = xstrdup(word);
+    words[1] = xstrdup(ctl->args.text[flag]);
+    return 2;
 }
 
 static char *format_command(const struct ctl *ctl, struct dkv_slice prefix, uint64_t revision,
@@ -41,6 +51,8 @@ static char *format_command(const struct ctl *ctl, struct dkv_slice prefix, uint
         words[count++] = xstrdup("--exclude-optional");
         words[count++] = copy_text(key, prefix.len);
     }
+    count += add_bound(ctl, FLAG_FROM, "--from", words + count);
+    count += add_bound(ctl, FLAG_TO, "--to", words + count);
     if (prefix.len == 0)
         words[count++] = xstrdup("--all");
     words[count++] = xstrdup("--prefix");

@@ -7,7 +7,7 @@
 #include "cli/plan/revisions.h"
 
 /* Gives the command line that takes the keys below the prefix back to the revision.  The keys
- * in `excluded`, which may be NULL, stay as they are. */
+ * in `excluded`, which may be NULL, stay as they are, and so do those beyond --from and --to. */
 char *revert_command(const struct ctl *ctl, struct dkv_slice prefix, uint64_t revision,
                      const struct key_set *excluded);
 /* The same for only the changes of these revisions, of which there is at least one. */

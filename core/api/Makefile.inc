@@ -12,6 +12,7 @@ libdkvcore_a_SOURCES += \
 libdkvcore_a_SOURCES += \
     core/api/native/cluster.h core/api/native/cluster.c \
     core/api/native/archive.h core/api/native/archive.c \
+    core/api/native/bounds.h core/api/native/bounds.c \
     core/api/native/certificates.h core/api/native/certificates.c \
     core/api/native/add.c \
     core/api/native/count.c \

@@ -63,6 +63,7 @@ class AsyncClient(BaseClient):
     touch = _calls.touch
     delete = _calls.delete
     delete_prefix = _calls.delete_prefix
+    delete_range = _calls.delete_range
     txn = _calls.txn
 
     def watch(self, key: str | None = None, *, prefix: str | None = None,

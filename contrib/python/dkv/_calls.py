@@ -1,7 +1,7 @@
 """The methods of both clients that take one request."""
 from __future__ import annotations
 
-from typing import Iterable
+from typing import Any, Iterable
 
 from ._base_client import BaseClient
 from ._data import Item, Seconds, bounds, duration, path_of, to_bytes, whole
@@ -73,7 +73,22 @@ async def delete_prefix(self: BaseClient, prefix: str, *, timeout: Seconds | Non
 
     A delete that needs several revisions takes no idempotency key, so it is not retried once it may have begun.
     """
-    deadline, query = await self._transport.deadline(timeout), {"prefix": prefix}
+    return await delete_keys(self, {"prefix": prefix}, timeout)
+
+
+async def delete_range(self: BaseClient, prefix: str = "", *, start: str | None = None, end: str | None = None,
+                       timeout: Seconds | None = None) -> int:
+    """Deletes the keys that `list` would read, as `delete_prefix` does, and returns their number.
+
+    It needs a bound, which must not be empty. Without a prefix it needs both.
+    """
+    if start is None and end is None:
+        raise ValueError("start and end are both None; to delete all keys with a prefix, use delete_prefix")
+    return await delete_keys(self, {"prefix": prefix, "from": start, "to": end}, timeout)
+
+
+async def delete_keys(self: BaseClient, query: dict[str, Any], timeout: Seconds | None) -> int:
+    deadline = await self._transport.deadline(timeout)
     try:
         reply = await call(self._transport, Request(Kind.WRITE, "DELETE", "/kv/", query), deadline)
     except Error as error:

@@ -41,7 +41,8 @@ async def list(self: BaseClient, prefix: str = "", *, start: str | None = None, 
                timeout: Seconds | None = None) -> Sequence[Item]:
     """Reads the keys with a prefix at one revision, in the order of their bytes or in its reverse.
 
-    `start` and `end` are whole keys. In either order the keys are at least `start`, and below `end`.
+    `start` and `end` are whole keys, which begin with the prefix. In either order the keys are at least `start`, and
+    below `end`.
     """
     if limit is not None and whole(limit, "limit") < 0:
         raise ValueError("limit cannot be negative")

@@ -91,10 +91,11 @@ def add(key: str, n: int = 1, *, min: int | None = None, max: int | None = None,
 
 def get(key: str | None = None, *, prefix: str | None = None, start: str | None = None, end: str | None = None,
         limit: int | None = None) -> Operation:
-    """An operation for txn that reads a key, the keys with a prefix, or those from `start` and before `end`."""
+    """An operation for txn that reads a key, or the keys with a prefix, from `start` and before `end`."""
     return Operation({"get": encode(key=key, prefix=prefix, limit=limit, **{"from": start, "to": end})})
 
 
-def delete(key: str | None = None, *, prefix: str | None = None) -> Operation:
-    """An operation for txn that deletes a key, or the keys with a prefix."""
-    return Operation({"delete": encode(key=key, prefix=prefix)})
+def delete(key: str | None = None, *, prefix: str | None = None, start: str | None = None,
+           end: str | None = None) -> Operation:
+    """An operation for txn that deletes a key, or the keys with a prefix, from `start` and before `end`."""
+    return Operation({"delete": encode(key=key, prefix=prefix, **{"from": start, "to": end})})

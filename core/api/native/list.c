@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/native/bounds.h"
 #include "api/rest/json_bytes.h"
 #include "api/rest/params.h"
 #include "api/rest/reply.h"
@@ -185,30 +186,15 @@ static bool take_leases(struct call *call, struct list_state *s)
     return false;
 }
 
-static bool take_bound(struct call *call, const char *name, struct buf *bound_out)
-{
-    if (call_query_decode(call, name, KV_KEY_BYTES_MAX, bound_out))
-        return true;
-    reply_problem(call, &problem_bad_query, "%s takes a percent-encoded key of up to %d bytes",
-                  name, KV_KEY_BYTES_MAX);
-    return false;
-}
-
 bool list_take_range(struct call *call, const struct buf *prefix, struct service_bounds *bounds,
                      bool keys_only)
 {
-    const struct buf *from = &bounds->from, *to = &bounds->to;
+    const struct dkv_slice start = {prefix->data, prefix->len};
     struct kv_range keys;
 
-    if (!take_bound(call, "from", &bounds->from) || !take_bound(call, "to", &bounds->to))
+    if (!bounds_take(call, start, bounds))
         return false;
-    if (to->len > 0 && kv_key_compare((struct dkv_slice){from->data, from->len},
-                                      (struct dkv_slice){to->data, to->len}) > 0) {
-        reply_problem(call, &problem_bad_query,
-                      "from comes after to; from is the lower bound, also with reverse=1");
-        return false;
-    }
-    keys = service_bounds_narrow(bounds, (struct dkv_slice){prefix->data, prefix->len});
+    keys = service_bounds_narrow(bounds, start);
     return call_succeeded(call, service_authorize_range(&call->op, ACCESS_LIST, &keys)) &&
            (keys_only ||
             call_succeeded(call, service_authorize_range(&call->op, ACCESS_READ, &keys)));

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/native/bounds.h"
 #include "api/rest/body.h"
 #include "base/mem.h"
 #include "base/slice.h"
@@ -60,17 +61,37 @@ static bool read_range(const struct fields *f, struct kv_range *range_out)
     return !has_key || read_key(f, range_out);
 }
 
-static bool read_bounds(const struct fields *f, struct kv_range *range_out)
+static bool read_bound(const struct fields *f, const char *name, const char *name_b64,
+                       bool may_be_empty, struct buf *bound_out)
 {
-    *range_out = (struct kv_range){KV_RANGE_BETWEEN, {"", 0}, {"", 0}};
-    if (has_either(f, "key", "key_b64") || has_either(f, "prefix", "prefix_b64"))
-        return fields_refuse(f, NULL, &problem_bad_body,
-                             "from and to go with neither key nor prefix");
-    if (!fields_take_bytes(f, "from", "from_b64", &range_out->key) ||
-        !fields_take_bytes(f, "to", "to_b64", &range_out->end))
+    struct dkv_slice bound = {0};
+
+    if (!fields_take_bytes(f, name, name_b64, &bound))
         return false;
-    return range_out->end.len == 0 || kv_key_compare(range_out->key, range_out->end) <= 0 ||
-           fields_refuse(f, "from", &problem_bad_body, "it is above to; from is the lower bound");
+    if (bound.data != NULL && bound.len == 0 && !may_be_empty)
+        return fields_refuse(f, name, &problem_bad_body, BOUNDS_EMPTY_IN_DELETE);
+    buf_set(bound_out, bound);
+    return true;
+}
+
+/* Reads the key or the prefix of a get or a delete, and the bounds that narrow the prefix. */
+static bool read_keys(const struct fields *f, struct kv_txn_op *op,
+                      struct service_bounds *bounds_out)
+{
+    bool may_be_empty = op->kind == KV_TXN_GET;
+    struct bounds_fault fault;
+
+    if (!has_either(f, "from", "from_b64") && !has_either(f, "to", "to_b64"))
+        return read_range(f, &op->range);
+    if (has_either(f, "key", "key_b64"))
+        return fields_refuse(f, NULL, &problem_bad_body, "from and to do not go with key");
+    op->range = (struct kv_range){.kind = KV_RANGE_BETWEEN, .key = {"", 0}};
+    if (!fields_take_bytes(f, "prefix", "prefix_b64", &op->range.key) ||
+        !read_bound(f, "from", "from_b64", may_be_empty, &bounds_out->from) ||
+        !read_bound(f, "to", "to_b64", may_be_empty, &bounds_out->to))
+        return false;
+    return bounds_check(bounds_out, op->range.key, &fault) ||
+           fields_refuse(f, fault.name, &problem_bad_body, "%s", fault.detail);
 }
 
 /* --- conditions --- */
@@ -243,37 +264,56 @@ static bool read_add(const struct reader *r, const struct fields *f, struct kv_t
     return true;
 }
 
-static bool read_get(const struct fields *f, struct kv_txn_op *op)
+/* The range of the operation borrows from these bounds. */
+static struct service_bounds *bounds_of(struct txn_body *body, const struct kv_txn_op *op)
+{
+    if (body->bounds == NULL)
+        body->bounds = xcalloc(body->op_count, sizeof(*body->bounds));
+    return &body->bounds[op - body->ops];
+}
+
+/* Two empty bounds without a prefix stay a range, as in the receipts that 0.11 has stored. */
+static void narrow(struct kv_range *range, struct service_bounds *bounds)
+{
+    if (range->kind == KV_RANGE_BETWEEN &&
+        (range->key.len > 0 || bounds->from.len + bounds->to.len > 0))
+        *range = service_bounds_narrow(bounds, range->key);
+}
+
+static bool read_get(const struct reader *r, const struct fields *f, struct kv_txn_op *op)
 {
     static const char *const names[] = {"key",      "key_b64", "prefix", "prefix_b64", "from",
                                         "from_b64", "to",      "to_b64", "limit",      NULL};
-    bool has_bounds = has_either(f, "from", "from_b64") || has_either(f, "to", "to_b64");
+    struct service_bounds *bounds = bounds_of(r->body, op);
 
     op->kind = KV_TXN_GET;
     op->limit = TXN_PAGE_ITEMS;
-    if (!fields_check(f, names) ||
-        !(has_bounds ? read_bounds(f, &op->range) : read_range(f, &op->range)) ||
+    if (!fields_check(f, names) || !read_keys(f, op, bounds) ||
         !fields_take_number(f, "limit", &op->limit))
         return false;
+    narrow(&op->range, bounds);
     return (op->limit >= 1 && op->limit <= TXN_PAGE_ITEMS) ||
            fields_refuse(f, "limit", &problem_bad_body, "write a number from 1 to %d",
                          TXN_PAGE_ITEMS);
 }
 
-static bool read_delete(const struct fields *f, struct kv_txn_op *op)
+static bool read_delete(const struct reader *r, const struct fields *f, struct kv_txn_op *op)
 {
-    static const char *const names[] = {"key", "key_b64", "prefix", "prefix_b64", "all", NULL};
+    static const char *const names[] = {"key",      "key_b64", "prefix", "prefix_b64", "from",
+                                        "from_b64", "to",      "to_b64", "all",        NULL};
+    struct service_bounds *bounds = bounds_of(r->body, op);
     bool is_all = false, is_empty;
 
     op->kind = KV_TXN_DELETE;
-    if (!fields_check(f, names) || !read_range(f, &op->range) ||
+    if (!fields_check(f, names) || !read_keys(f, op, bounds) ||
         !fields_take_bool(f, "all", &is_all))
         return false;
-    /* An empty prefix is more often an unset variable than a wish. */
-    is_empty = op->range.kind == KV_RANGE_PREFIX && op->range.key.len == 0;
-    if (is_empty && !is_all)
-        return fields_refuse(f, "prefix", &problem_bad_key,
-                             "it is empty; to delete every key, add \"all\":true");
+    is_empty = op->range.kind != KV_RANGE_KEY && op->range.key.len == 0;
+    if (is_empty && !is_all && bounds_need_all(bounds, op->range.key))
+        return fields_refuse(
+            f, "prefix", &problem_bad_key, "it is empty; to delete every key%s, add \"all\":true",
+            op->range.kind == KV_RANGE_BETWEEN ? " on that side of the bound" : "");
+    narrow(&op->range, bounds);
     return is_empty || !is_all ||
            fields_refuse(f, "all", &problem_bad_body, "it goes only with an empty prefix");
 }
@@ -308,7 +348,7 @@ static bool read_op(const struct reader *r, const struct fields *f, struct kv_tx
         return read_put(r, &inner, op);
     if (strcmp(inner.member, "add") == 0)
         return read_add(r, &inner, op);
-    return strcmp(inner.member, "get") == 0 ? read_get(&inner, op) : read_delete(&inner, op);
+    return strcmp(inner.member, "get") == 0 ? read_get(r, &inner, op) : read_delete(r, &inner, op);
 }
 
 /* --- the three lists --- */
@@ -421,6 +461,9 @@ bool txn_body_read(struct call *call, struct txn_body *body, struct service_txn 
 
 void txn_body_fini(struct txn_body *body)
 {
+    for (size_t i = 0; body->bounds != NULL && i < body->op_count; i++)
+        service_bounds_fini(&body->bounds[i]);
+    free(body->bounds);
     json_decref(body->json);
     free(body->conditions);
     free(body->ops);

@@ -3,6 +3,7 @@
 #define API_NATIVE_TXN_BODY_H
 
 #include "api/rest/fields.h"
+#include "service/read/bounds.h"
 #include "service/txn/txn.h"
 
 enum { TXN_PAGE_ITEMS = 1000 };
@@ -13,7 +14,8 @@ struct txn_body {
     struct kv_condition *conditions;
     struct kv_txn_op *ops; /* those of `then`, followed by those of `else` */
     size_t condition_count, then_count, op_count;
-    struct op_pair *pairs; /* NULL, or one for each of `ops` */
+    struct op_pair *pairs;         /* NULL, or one for each of `ops` */
+    struct service_bounds *bounds; /* the same */
     /* NULL, or `ops` before a default limit was lifted. `request` is then the block of these. */
     struct kv_txn_op *request_ops;
     struct kv_txn_block request;

@@ -74,7 +74,7 @@ static void add_keys_of_query(struct http_request *request, enum access_use use)
     struct dkv_slice query = request->query, value;
     struct kv_range keys = {.kind = KV_RANGE_PREFIX};
 
-    if (use != ACCESS_USE_WRITE && add_bounded_keys(request, use))
+    if (add_bounded_keys(request, use))
         return;
     if (http_query_find(query, "key", &value))
         keys = (struct kv_range){.kind = KV_RANGE_KEY, .key = value};

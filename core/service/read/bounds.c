@@ -11,28 +11,16 @@ void service_bounds_end_of_prefix(struct buf *end, struct dkv_slice prefix)
         end->data[end->len - 1]++;
 }
 
-static bool has_prefix(const struct buf *bound, struct dkv_slice prefix)
-{
-    return bound->len >= prefix.len &&
-           kv_key_compare((struct dkv_slice){bound->data, prefix.len}, prefix) == 0;
-}
-
 struct kv_range service_bounds_narrow(struct service_bounds *bounds, struct dkv_slice prefix)
 {
     struct buf *from = &bounds->from, *to = &bounds->to;
 
     if (from->len == 0 && to->len == 0)
         return (struct kv_range){.kind = KV_RANGE_PREFIX, .key = prefix};
-    if (kv_key_compare(reads_slice(from), prefix) < 0)
+    if (from->len == 0)
         buf_set(from, prefix);
-    if (!has_prefix(from, prefix) ||
-        (to->len > 0 && kv_key_compare(reads_slice(to), prefix) <= 0)) {
-        /* An empty range stays in the prefix, so that it needs no permission outside of it. */
-        buf_set(from, prefix);
-        buf_set(to, prefix);
-    } else if (to->len == 0 || !has_prefix(to, prefix)) {
+    if (to->len == 0)
         service_bounds_end_of_prefix(to, prefix);
-    }
     return (struct kv_range){KV_RANGE_BETWEEN, reads_slice(from), reads_slice(to)};
 }
 

@@ -11,8 +11,8 @@ struct service_bounds {
     struct buf to;   /* excluded */
 };
 
-/* The keys with the prefix that lie within the bounds.  It moves the bounds into the prefix, which a
- * second call does not change.  The result borrows both arguments. */
+/* The keys with the prefix that lie within the bounds, which the client has given within the prefix.
+ * It fills in a missing bound, which a second call does not change.  The result borrows both. */
 struct kv_range service_bounds_narrow(struct service_bounds *bounds, struct dkv_slice prefix);
 void service_bounds_fini(struct service_bounds *bounds);
 

@@ -3,6 +3,8 @@ import contextlib
 import http.server
 import json
 import random
+import shlex
+import subprocess
 import threading
 from typing import Iterator
 from urllib.parse import urlsplit
@@ -87,7 +89,7 @@ def test_ranges_match_a_sorted_list(node: Node) -> None:
     ctl(node, "import", "-", stdin="key,value\n" + "".join(f"{key},1\n" for key in keys))
     past = node.ask_settled("GET", "/revision").json()["revision"]
     ctl(node, "del", "--prefix", "r/05")
-    for low, high in [("", ""), ("r/0007", "r/0007"), ("a", "z")] + [sorted(rng.sample(keys, 2)) for _ in range(3)]:
+    for low, high in [("", ""), ("r/0007", "r/0007"), ("r/", "r/z")] + [sorted(rng.sample(keys, 2)) for _ in range(3)]:
         bounds, old = ["--from", low, "--to", high, "r/"], [key for key in keys if low <= key < (high or "z")]
         present = [key for key in old if not key.startswith("r/05")]
         equal(int(ctl(node, "count", *bounds)), len(present))
@@ -97,8 +99,26 @@ def test_ranges_match_a_sorted_list(node: Node) -> None:
             equal(ctl(node, "list", "--reverse", *flags, *bounds).split(), wanted[::-1])
         last = json.loads(ctl(node, "list", "--reverse", "--limit", 3, "--values", "-ojson", *bounds))
         equal([item["key"] for item in last], present[:-4:-1])
-    for command in "list", "count":
+    for command in "list", "count", "del":
         ctl(node, command, "--from", "b", "--to", "a", code=2, says="--from is above --to")
+        for bound in "--from", "--to":
+            ctl(node, command, bound, "0007", "r/", code=2, says='such as "r/0007"')
+
+
+def test_a_range_is_deleted_after_a_question_and_its_undo_leaves_other_keys(node: Node) -> None:
+    for number in range(6):
+        node.put(f"log/{number}", "x")
+    ctl(node, "del", "--to", "", "log/", code=2, says="--to is empty")
+    ctl(node, "del", "--to", "log/3", "", code=2, says="add --all")
+    unconfirmed = [word for word in dkvctl.command([node], "del", "--to", "log/3", "log/") if word != "--yes"]
+    question = subprocess.run(unconfirmed, input="", capture_output=True, text=True).stderr
+    assert '3 keys with the prefix "log/" below "log/3"' in question, question
+    for words in ["--to", "log/3", "log/"], ["--from", "log/0", "--to", "log/3"]:
+        undo = dkvctl.run([node], "del", *words).stderr.split("To undo: ")[1].splitlines()[0]
+        equal(ctl(node, "list", "log/").split()[:3], ["log/3", "log/4", "log/5"])
+        node.put("log/9", words[0])
+        ctl(node, *shlex.split(undo)[1:])
+        equal((ctl(node, "count", "log/"), node.get("log/9")), ("7\n", words[0].encode()))
 
 
 class OlderNode(http.server.BaseHTTPRequestHandler):

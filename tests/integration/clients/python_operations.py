@@ -96,7 +96,7 @@ def test_ranges_agree_with_a_sorted_list():
     fill(keys)
     revision = client.put("s", "beyond")
     for start, end, limit in [(None, None, None), ("", "", 2001), (None, None, 1000), ("r/0005", "r/0005", None),
-                              ("r/\udcfe", "z", 5), (None, None, 0),
+                              ("r/\udcfe", None, 5), (None, None, 0),
                               *((*sorted(rng.sample(keys, 2)), rng.randrange(1, 50)) for _ in range(5))]:
         inside = [key for key in keys if (start or "") <= key < (end or "z")]
         for reverse in False, True:
@@ -105,7 +105,17 @@ def test_ranges_agree_with_a_sorted_list():
         equal(client.count("r/", start=start, end=end), len(inside))
     result = client.txn([], [dkv.get(start="r/0001", end="r/0004", limit=2)]).results[0]
     equal(([item.key for item in result.items], result.has_more), (keys[1:3], True))
-    client.delete_prefix("r/")
+    for call in client.list, client.count, client.delete_range:
+        with raises(dkv.Error, '"r/0005"', code="bad_query"):
+            call("r/", end="0005")
+    with raises(dkv.Error, "to: it is empty"):
+        client.delete_range("r/", end="")
+    with raises(ValueError, "delete_prefix"):
+        client.delete_range("r/", end=None)
+    equal(client.delete_range("r/", end=keys[5]), 5)
+    equal(client.delete_range(start=keys[5], end=keys[7]), 2)
+    equal(client.txn([], [dkv.delete(prefix="r/", start=keys[10])]).results[0].deleted, len(keys) - 10)
+    equal(client.delete_prefix("r/"), 3)
     equal((client.count("r/"), client.count("r/", revision=revision)), (0, len(keys)))
     equal(client.list("r/", reverse=True, limit=1, revision=revision)[0].key, keys[-1])
     with raises(dkv.Error, code="bad_query"):

@@ -10,6 +10,7 @@ import os
 import random
 import shutil
 import tempfile
+import urllib.parse
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
@@ -102,8 +103,8 @@ def random_query(rng: random.Random, content: Content) -> Query:
     if high and low > high:
         low, high = high, low
     after = rng.choice(sorted(content)) if rng.random() < 0.2 else bound(0.2)
-    return Query((rng.choice([low, high]) or bound(0.5))[:rng.choice([0, 1, 1, 2, 505])], low, high,
-                 rng.random() < 0.7, rng.choice([b"", b"", b"/", b"\xff"]), after)
+    prefix = os.path.commonprefix([key for key in (low, high) if key] or [bound(0.5)])[:rng.choice([0, 1, 1, 2, 505])]
+    return Query(prefix, low, high, rng.random() < 0.7, rng.choice([b"", b"", b"/", b"\xff"]), after)
 
 
 def list_pages(node: EtcdNode, query: Query, limit: int, revision: str, keys_only: bool) -> list[Entry]:
@@ -133,6 +134,27 @@ def check_rest(node: EtcdNode, rng: random.Random, content: Content, revision: i
     equal(list_pages(node, query, limit, moment, keys_only), wanted[:3 * limit], f"{query} {limit} {moment}")
     count = must(node, "GET", f"/kv/?count=1&{query.bounds()}{moment}").json()["count"]
     equal(count, len(query.keys_of(content)), f"{query} {moment}")
+
+
+def check_delete(node: EtcdNode, rng: random.Random, content: Content, is_in_txn: bool) -> None:
+    """It puts the keys back afterwards."""
+    query = random_query(rng, content)
+    fields = {name: key for name, key in (("prefix", query.prefix), ("from", query.low), ("to", query.high))
+              if key or name == "prefix"}
+    gone = query.keys_of(content)
+    if is_in_txn:
+        keys = {name + "_b64": b64(key) for name, key in fields.items()}
+        steps = [{"get": keys}, {"delete": keys | {"all": not query.prefix}}]
+        shown, answer = must(node, "POST", "/txn", {"then": steps}).json()["results"]
+        equal([decode(item) for item in shown["items"]], sorted(gone), str(query))
+    else:
+        text = "&".join(f"{name}={quote(key)}" for name, key in fields.items())
+        answer = must(node, "DELETE", f"/kv/?{text}{'' if query.prefix else '&all=yes'}").json()
+    left = [decode(key) for key in must(node, "GET", "/kv/?keys=1").json()["keys"]]
+    equal((answer["deleted"], left), (len(gone), sorted(set(content) - set(gone))), str(query))
+    for at in range(0, len(gone), 100):
+        puts = [{"put": {"key_b64": b64(key), "value": content[key]}} for key in gone[at:at + 100]]
+        must(node, "POST", "/txn", {"then": puts})
 
 
 def etcd_range(node: EtcdNode, request: dict[str, Any]) -> Any:
@@ -189,6 +211,8 @@ def test_ranges_match_the_model(storage: str, seed: int) -> None:
                 check_rest(node, rng, content, revision)
             for _ in range(3):
                 check_etcd(node, rng, content, revision)
+        for turn in range(8):
+            check_delete(node, rng, content, turn % 2 == 1)
 
 
 def test_a_long_reverse_range_shows_one_revision() -> None:
@@ -231,8 +255,20 @@ def test_bad_bounds_are_named_and_change_nothing() -> None:
                             ("count=1&to=%", "to"), ("count=1&reverse=1", "reverse")):
             problem = node.ask_settled("GET", "/kv/?" + query).json()
             equal((problem["code"], name in problem["detail"]), ("bad_query", True), query)
-        for query in "from=b", "to=b", "reverse=1":
-            equal(node.ask("DELETE", "/kv/?prefix=a&" + query).json()["code"], "bad_query")
+        for bound in "from", "to":
+            for method, more in ("GET", ""), ("GET", "&count=1"), ("DELETE", ""):
+                detail = node.ask(method, f"/kv/?prefix=a&{bound}=0{more}").json()["detail"]
+                assert detail.startswith(bound + ":") and detail.endswith('"a0"'), detail
+            for kind in "get", "delete":
+                problem = node.ask("POST", "/txn", json.dumps({"then": [{kind: {"prefix": "a", bound: "0"}}]})).json()
+                equal((problem["place"], problem["detail"][-4:]), (f"then[0].{kind}.{bound}", '"a0"'))
+        # These are what an unset variable leaves.
+        for fields, name in (({"prefix": "a", "to": ""}, "to"), ({"prefix": "a", "from": "", "to": "ab"}, "from"),
+                             ({"prefix": "", "to": "b"}, "prefix"), ({"from": "a"}, "prefix")):
+            for answer in (node.ask("DELETE", "/kv/?" + urllib.parse.urlencode(fields)),
+                           node.ask("POST", "/txn", json.dumps({"then": [{"delete": fields}]}))):
+                equal((answer.status, name in answer.json()["detail"].split(" is empty")[0]), (400, True), str(fields))
+        equal(node.ask("DELETE", "/kv/?prefix=a&reverse=1").json()["code"], "bad_query")
         equal(node.get("a"), b"kept")
 
 
@@ -246,9 +282,14 @@ def test_permissions_and_the_access_log_see_the_narrowed_range() -> None:
                               ("prefix=shop/&from=shop/m5&to=shop/n", 403), ("prefix=shop/&from=shop/y", 200),
                               ("from=shop/y", 403), ("to=shop/b", 403), ("prefix=shop/&to=shop/x&keys=1", 200),
                               ("prefix=shop/&to=shop/x&count=1", 200), ("prefix=shop/&from=shop/n&count=1", 403),
-                              ("prefix=shop/&from=t", 200), ("prefix=other/&from=shop/a&to=shop/b", 403)):
+                              ("prefix=shop/&from=t", 400), ("prefix=other/&from=shop/a&to=shop/b", 400)):
             equal(node.ask_settled("GET", "/kv/?" + query, token=token).status, status, query)
         wait_for(lambda: "read.from=shop/y read.to=shop0" in log_of(node), "the range's line")
+        rules = ["allow list log/", "allow write log/", "deny write log/m"]
+        token = must(node, "PUT", "/access/tokens/log", {"rules": rules}).json()["token"]
+        for end, status in ("log/m", 200), ("log/n", 403):
+            equal(node.ask_settled("DELETE", "/kv/?prefix=log/&to=" + end, token=token).status, status, end)
+        wait_for(lambda: "write.from=log/ write.to=log/m" in log_of(node), "the delete's line")
 
 
 def main() -> None:

@@ -57,7 +57,7 @@ static const struct {
     {TXN, "{'then':[{'put':{'key':'a','value':'','lease':'keep','ttl':'1s'}}]}", "bad_body",
      "exclude"},
     {TXN, "{'then':[{'get':{'from':'b','to':'a'}}]}", "bad_body", "then[0].get.from: "},
-    {TXN, "{'then':[{'get':{'from':'a','prefix':'a'}}]}", "bad_body", "neither key nor prefix"},
+    {TXN, "{'then':[{'get':{'from':'a','key':'a'}}]}", "bad_body", "do not go with key"},
     {TXN, "{'then':[{'get':{'to':'a','reverse':true}}]}", "unknown_field", "get.reverse: "},
     {TXN, "{'then':[{'delete':{'from':'a'}}]}", "unknown_field", "delete.from: "},
 };
