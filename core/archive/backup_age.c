@@ -11,7 +11,7 @@ bool archive_is_write(const struct raft_entry *entry)
 {
     unsigned op = kv_command_peek_op(entry->data, entry->len);
 
-    return entry->type == RAFT_ENTRY_DATA && op != KV_OP_TICK && op != KV_OP_RENEW;
+    return entry->type == RAFT_ENTRY_DATA && !kv_op_only_keeps_time(op);
 }
 
 /* The revisions of two clusters cannot be compared. */

@@ -12,6 +12,7 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "kv/files/backup_io.h"
+#include "kv/log_time.h"
 #include "kv/machine/arena.h"
 #include "kv/machine/machine.h"
 #include "archive/plan.h"
@@ -276,6 +277,7 @@ static int write_backup(struct replay *p, struct fs_file *file, struct dkv_error
     export.info.time_s = p->x->time_us / 1000000;
     export.info.revision = kv_state_revision(&export.state);
     export.info.clock_ms = export.state.clock_ms;
+    export.info.ttl_time_ms = kv_state_ttl_time_ms(&export.state, 0);
     /* An older base names no identity, so an earlier state would pass for another cluster's. */
     if (!cluster_identity_is_set(&export.info.identity)) {
         memcpy(export.info.identity.id, p->x->timeline.bytes, sizeof(export.info.identity.id));

@@ -91,8 +91,7 @@ void archive_time_search_add(struct archive_time_search *search, struct archive_
         search->reached = entry.index;
         if (entry.type != RAFT_ENTRY_DATA)
             continue;
-        is_write =
-            kv_state_take_time(&search->state, &trailer) || (op != KV_OP_TICK && op != KV_OP_RENEW);
+        is_write = kv_state_take_time(&search->state, &trailer) || !kv_op_only_keeps_time(op);
         while (stamp.index < entry.index && archive_next_stamp(&segment, &stamp))
             continue;
         if (kv_time_is_plausible(stamp.time_us / 1000))

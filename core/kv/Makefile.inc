@@ -3,6 +3,7 @@ libdkvcore_a_SOURCES += \
     core/kv/check.h core/kv/check.c \
     core/kv/command.h core/kv/command.c \
     core/kv/compressed.h core/kv/compressed.c \
+    core/kv/downtime.h core/kv/downtime.c \
     core/kv/value.h core/kv/value.c core/kv/versions.h \
     core/kv/trailer.h core/kv/trailer.c \
     core/kv/log_time.h core/kv/log_time.c \

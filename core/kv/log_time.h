@@ -28,6 +28,15 @@ static inline uint64_t kv_state_time_ms(const struct kv_state *state)
     return state->has_time ? state->time_ms : 0;
 }
 
+/* What a member's clock showed when the TTL clock had the state's value; 0 if that is unknown.
+ * For the member 0 it is the median.  Without readings, the log's last time stands for all. */
+static inline uint64_t kv_state_ttl_time_ms(const struct kv_state *state, uint64_t member)
+{
+    if (state->readings.count == 0)
+        return kv_state_time_ms(state);
+    return kv_readings_time_ms(&state->readings, member, kv_state_ttl_clock_ms(state));
+}
+
 /* Follows the time of the next command.  True: it ends unknown or wrong times, so it counts as a
  * change. */
 bool kv_state_take_time(struct kv_state *state, const struct kv_trailer *trailer);

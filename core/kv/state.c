@@ -29,6 +29,14 @@ void kv_state_move(uint8_t *bytes, uint64_t directory)
     put_u64(bytes, bytes[0] | directory << 8);
 }
 
+static void encode_v23(uint8_t *to, const struct kv_state *state)
+{
+    memset(to + KV_STATE_V15_BYTES, 0, KV_STATE_BYTES_MAX - KV_STATE_V15_BYTES);
+    put_u64(to + 184, state->downtime_ms);
+    put_u64(to + 192, state->readings.ttl_clock_ms);
+    kv_readings_encode(to + 200, &state->readings);
+}
+
 void kv_state_encode(uint8_t *to, const struct kv_state *state, const struct kv_home *home)
 {
     dkv_assert(state->is_v2 || !state->needs_version_4);
@@ -73,6 +81,8 @@ void kv_state_encode(uint8_t *to, const struct kv_state *state, const struct kv_
         return;
     put_u64(to + 168, state->key_revision);
     put_u64(to + 176, state->version_7_since_ms);
+    if (state->needs_version_9)
+        encode_v23(to, state);
 }
 
 /* Zero: it was stored before there was an id, or by a test that does not care. */
@@ -109,13 +119,17 @@ static void decode_v2(struct dkv_slice value, struct kv_state *state_out)
     state_out->purged = decoder_u64(&d);
     state_out->key_revision = decoder_u64(&d);
     state_out->version_7_since_ms = decoder_u64(&d);
+    state_out->downtime_ms = decoder_u64(&d);
+    state_out->readings.ttl_clock_ms = decoder_u64(&d);
+    kv_readings_decode(&d, &state_out->readings);
 }
 
 static size_t size_of_version(uint8_t version)
 {
     return kv_state_size(&(struct kv_state){.is_v2 = version > 1,
                                             .needs_version_5 = version >= NEEDS_5,
-                                            .version_7_since_ms = version >= NEEDS_7});
+                                            .version_7_since_ms = version >= NEEDS_7,
+                                            .needs_version_9 = version >= NEEDS_9});
 }
 
 int kv_state_decode(struct dkv_slice value, const struct kv_home *home, struct kv_state *state_out)

@@ -23,7 +23,9 @@
  *   | u64 key_revision | u64 version_7_since_ms
  *
  * Version 19, plus those bits, has the same fields, and follows the first command of version 8.
- * Version 23, plus those bits, follows the first command of version 9.
+ * Version 23, plus those bits, follows the first command of version 9, and goes on:
+ *
+ *   | u64 downtime | u64 the TTL clock at the readings | 8 readings as in kv/downtime.h, or zeros
  *
  * All is the same on every node but the id of the data directory, which tells a storage outside of it that was
  * left behind by an earlier node of the same name: its content is that of another log, whatever the indexes
@@ -36,9 +38,17 @@
 
 #include "base/status.h"
 #include "dkv/types.h"
+#include "kv/downtime.h"
 #include "kv/record.h"
 
-enum { KV_STATE_BYTES = 56 /* of version 1 */, KV_STATE_V2_BYTES = 112, KV_STATE_BYTES_MAX = 184 };
+enum {
+    KV_STATE_BYTES = 56, /* of version 1 */
+    KV_STATE_V2_BYTES = 112,
+    KV_STATE_V15_BYTES = 184,
+    KV_STATE_BYTES_MAX = 280
+};
+
+_Static_assert(KV_STATE_BYTES_MAX <= KV_STORED_VALUE_MIN, "every storage holds the state");
 
 /* A user's key, or its value, beyond the default limits of release 0.3. */
 enum { KV_LARGE_KEY = 1, KV_LARGE_VALUE = 2 };
@@ -81,6 +91,10 @@ struct kv_state {
     bool needs_version_8; /* A command of that version was applied, so every member reads it. */
     bool needs_version_9; /* The same holds for version 9, which implies needs_version_8. */
 
+    /* These are 0 without needs_version_9. */
+    uint64_t downtime_ms; /* the time that clock_ms has not counted */
+    struct kv_readings readings;
+
     /* Of keys and values.  It is not stored, so a machine counts the change since it was loaded. */
     int64_t record_bytes;
 };
@@ -88,6 +102,12 @@ struct kv_state {
 static inline uint64_t kv_state_revision(const struct kv_state *state)
 {
     return state->base + state->index;
+}
+
+/* The clock of keys with a TTL, which also runs while the cluster is down. */
+static inline uint64_t kv_state_ttl_clock_ms(const struct kv_state *state)
+{
+    return state->clock_ms + state->downtime_ms;
 }
 
 /* Nothing has changed after this revision, so a new history window begins there. */
@@ -113,7 +133,8 @@ static inline uint64_t kv_state_mark(const struct kv_state *state)
 
     for (size_t i = 0; state->is_v2 && i < sizeof(fields) / sizeof(fields[0]); i++)
         mixed = (mixed + fields[i]) * 0x9e3779b97f4a7c15u;
-    mark += mixed + state->purged + state->key_revision + state->version_7_since_ms;
+    mark += mixed + state->purged + state->key_revision + state->version_7_since_ms +
+            state->downtime_ms;
     if (state->needs_version_5)
         mark += state->compacted - state->forgotten;
     return mark == 0 ? 1 : mark;
@@ -124,8 +145,10 @@ bool kv_state_is_at(struct dkv_slice key);
 
 static inline size_t kv_state_size(const struct kv_state *state)
 {
+    if (state->needs_version_9)
+        return KV_STATE_BYTES_MAX;
     if (state->needs_version_5)
-        return KV_STATE_BYTES_MAX - (state->version_7_since_ms == 0 ? 2 * sizeof(uint64_t) : 0);
+        return KV_STATE_V15_BYTES - (state->version_7_since_ms == 0 ? 2 * sizeof(uint64_t) : 0);
     return state->is_v2 ? KV_STATE_V2_BYTES : KV_STATE_BYTES;
 }
 

@@ -62,7 +62,9 @@ static void check_snapshot(struct fs *fs, const struct kv_backup_info *backup, b
     static struct kv_snapshot_info info;
     struct kv_restore restore = {.checksum = backup->checksum,
                                  .revision = backup->revision + KV_RESTORE_REVISION_GAP,
-                                 .version = backup->is_compressed ? KV_COMMAND_VERSION_6 : 0,
+                                 .version = backup->needs_version_9 ? KV_COMMAND_VERSION_9
+                                            : backup->is_compressed ? KV_COMMAND_VERSION_6
+                                                                    : 0,
                                  .takes_tokens = takes_tokens};
     struct dkv_error err = {0};
     int status;

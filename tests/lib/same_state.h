@@ -14,7 +14,8 @@ static inline bool kv_states_are_equal(const struct kv_state *a, const struct kv
            SAME(has_time) && SAME(has_transactions) && SAME(leap_from_ms) && SAME(leap_to_ms) &&
            SAME(version_5_since) && SAME(purged) && SAME(needs_version_6) &&
            SAME(version_7_since_ms) && SAME(key_revision) && SAME(needs_version_8) &&
-           SAME(needs_version_9) && SAME(record_bytes);
+           SAME(needs_version_9) && SAME(downtime_ms) && SAME(readings.ttl_clock_ms) &&
+           SAME(readings.count) && SAME(record_bytes);
 #undef SAME
 }
 

@@ -7,13 +7,14 @@
  *            | u64 xxh3 of the payload, seeded with that of the block before
  *   HEAD:    cluster_id[16] | u64 time | u64 revision | u64 clock | u16 len | cluster name
  *            | u16 len | node name | since 0.11: the identity, if the cluster has one
+ *            | since 0.12, after an identity or its zeros: u64 downtime | u64 time of the TTL clock
  *   CHNK:    { u16 key_len | u32 value_len | key | value }*
  *   END:     u64 records | u64 keys
  *   padding: zeros up to a multiple of 512 bytes | the SHA-256 of all before, as etcdctl expects
  *
- * Keys and values are those of the storage (kv/record.h), without the machine's state. Only version 2
- * may hold compressed values. Nothing here does I/O, and any thread may use an object that it has to
- * itself. */
+ * Keys and values are those of the storage (kv/record.h), without the machine's state. Version 2 may
+ * hold compressed values, and version 3 also what commands of version 9 have written. Nothing here
+ * does I/O, and any thread may use an object that it has to itself. */
 #ifndef KV_FILES_BACKUP_H
 #define KV_FILES_BACKUP_H
 
@@ -22,7 +23,8 @@
 #include "base/status.h"
 #include "kv/record.h"
 
-enum { KV_BACKUP_VERSION_PLAIN = 1, KV_BACKUP_VERSION = 2, KV_BACKUP_NAME_MAX = 128 };
+enum { KV_BACKUP_VERSION_PLAIN = 1, KV_BACKUP_VERSION_COMPRESSED = 2, KV_BACKUP_VERSION = 3 };
+enum { KV_BACKUP_NAME_MAX = 128 };
 
 struct kv_backup_info {
     uint8_t cluster_id[16];
@@ -30,8 +32,12 @@ struct kv_backup_info {
     char cluster[KV_BACKUP_NAME_MAX], node[KV_BACKUP_NAME_MAX]; /* printable ASCII */
     uint64_t time_s;                                            /* since 1970 */
     uint64_t revision;                                          /* No record has a higher one. */
-    uint64_t clock_ms;  /* the machine's, from which the deadlines of leases count */
-    bool is_compressed; /* It has version 2, and its restore needs an entry of version 6. */
+    uint64_t clock_ms;    /* the machine's, from which the deadlines of leases count */
+    uint64_t downtime_ms; /* likewise; 0 without needs_version_9 */
+    uint64_t ttl_time_ms; /* since 1970, when the TTL clock had that value; 0: only time_s tells */
+    bool
+        is_compressed; /* It has at least version 2, and its restore needs an entry of version 6. */
+    bool needs_version_9; /* It has version 3, and its restore needs an entry of version 9. */
 
     /* The writer ignores the rest, and the reader knows it at the end of the file. */
     uint64_t keys, bytes;

@@ -11,6 +11,7 @@
 #include "base/minmax.h"
 #include "base/slice.h"
 #include "kv/files/backup_format.h"
+#include "kv/downtime.h"
 #include "kv/lease.h"
 #include "kv/receipt.h"
 #include "kv/revoked.h"
@@ -109,6 +110,7 @@ static int take_magic(struct kv_backup_reader *r, struct dkv_error *err)
                              "up to %u; use the version that wrote it",
                              version, KV_BACKUP_VERSION);
     r->info.is_compressed = version > KV_BACKUP_VERSION_PLAIN;
+    r->info.needs_version_9 = version > KV_BACKUP_VERSION_COMPRESSED;
     expect(r, PART_BLOCK_HEADER, BACKUP__BLOCK_HEADER);
     return DKV_OK;
 }
@@ -152,8 +154,13 @@ static int take_head(struct kv_backup_reader *r, struct decoder *d, struct dkv_e
     take_name(d, info->node);
     if (decoder_left(d) > 0)
         cluster_identity_decode(d, &info->identity);
+    if (decoder_left(d) > 0) {
+        info->downtime_ms = decoder_u64(d);
+        info->ttl_time_ms = decoder_u64(d);
+    }
     if (d->failed || info->time_s > TIME_MAX_S || info->revision > NUMBER_MAX ||
-        info->clock_ms > NUMBER_MAX)
+        info->clock_ms > NUMBER_MAX || info->ttl_time_ms > KV_TIME_MS_MAX ||
+        info->downtime_ms > (info->needs_version_9 ? KV_DOWNTIME_MS_MAX : 0))
         return damaged(r, "an impossible header", err);
     memcpy(info->cluster_id, cluster_id, sizeof(info->cluster_id));
     r->has_head = true;

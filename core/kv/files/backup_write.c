@@ -16,12 +16,21 @@ static void end_block(struct kv_backup_writer *writer, uint32_t type, struct buf
     buf_reset(payload);
 }
 
+static uint32_t version_of(const struct kv_backup_info *info)
+{
+    if (info->needs_version_9)
+        return KV_BACKUP_VERSION;
+    return info->is_compressed ? KV_BACKUP_VERSION_COMPRESSED : KV_BACKUP_VERSION_PLAIN;
+}
+
 void kv_backup_begin(struct kv_backup_writer *writer, const struct kv_backup_info *info,
                      struct buf *out)
 {
+    bool has_ttl_clock = info->downtime_ms != 0 || info->ttl_time_ms != 0;
+
     *writer = (struct kv_backup_writer){.chunk_bytes = BACKUP__CHUNK_TARGET};
     buf_add_text(out, BACKUP__MAGIC);
-    buf_add_u32(out, info->is_compressed ? KV_BACKUP_VERSION : KV_BACKUP_VERSION_PLAIN);
+    buf_add_u32(out, version_of(info));
     buf_add_u32(out, backup__check(out->data + out->len - 12, 12));
     buf_add(&writer->chunk, info->cluster_id, sizeof(info->cluster_id));
     buf_add_u64(&writer->chunk, info->time_s);
@@ -29,8 +38,12 @@ void kv_backup_begin(struct kv_backup_writer *writer, const struct kv_backup_inf
     buf_add_u64(&writer->chunk, info->clock_ms);
     buf_add_string(&writer->chunk, info->cluster);
     buf_add_string(&writer->chunk, info->node);
-    if (cluster_identity_is_set(&info->identity))
+    if (cluster_identity_is_set(&info->identity) || has_ttl_clock)
         cluster_identity_encode(&writer->chunk, &info->identity);
+    if (has_ttl_clock) {
+        buf_add_u64(&writer->chunk, info->downtime_ms);
+        buf_add_u64(&writer->chunk, info->ttl_time_ms);
+    }
     end_block(writer, BACKUP__HEAD, out);
 }
 

@@ -10,6 +10,7 @@
 #include "kv/files/backup_io.h"
 #include "kv/command.h"
 #include "kv/lease.h"
+#include "kv/log_time.h"
 #include "kv/files/snapshot_format.h"
 
 /* --- the revision --- */
@@ -278,6 +279,18 @@ static int on_record(void *ctx, struct dkv_slice key, struct dkv_slice stored,
     return status == DKV_OK ? DKV_OK : dkv_error_set(err, status, "%s", status_text(status));
 }
 
+/* The leader counts the age of the backup as downtime.  time_s is rounded down. */
+static void take_clocks(struct kv_state *state, const struct kv_backup_info *backup)
+{
+    uint64_t time_ms = backup->ttl_time_ms != 0 ? backup->ttl_time_ms : (backup->time_s + 1) * 1000;
+
+    state->clock_ms = backup->clock_ms;
+    state->downtime_ms = backup->downtime_ms;
+    if (state->needs_version_9 && kv_time_is_plausible(time_ms))
+        state->readings = (struct kv_readings){
+            .ttl_clock_ms = kv_state_ttl_clock_ms(state), .count = 1, .of = {{.time_ms = time_ms}}};
+}
+
 static int put_all(struct conversion *c, struct dkv_error *err)
 {
     static const char tokens_key[] = "o" KV_KEY_TOKENS;
@@ -289,9 +302,10 @@ static int put_all(struct conversion *c, struct dkv_error *err)
     if (status != DKV_OK)
         return status;
     if (backup.checksum != c->restore->checksum ||
-        (backup.is_compressed && !c->state.needs_version_6))
+        (backup.is_compressed && !c->state.needs_version_6) ||
+        (backup.needs_version_9 && !c->state.needs_version_9))
         return dkv_error_set(err, KV_RESTORE_ESOURCE, "%s is another backup", c->from);
-    c->state.clock_ms = backup.clock_ms;
+    take_clocks(&c->state, &backup);
     if (c->restore->tokens.len == 0)
         return DKV_OK;
     return put(c, (struct dkv_slice){tokens_key, sizeof(tokens_key) - 1}, c->restore->tokens);

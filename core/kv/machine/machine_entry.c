@@ -214,6 +214,12 @@ static void advance(struct kv_machine *m, uint64_t least)
         m->next_state.key_revision = m->revision;
 }
 
+static void count_downtime(struct kv_state *state, struct dkv_slice payload)
+{
+    state->downtime_ms = max_u64(state->downtime_ms, kv_downtime_decode(payload, &state->readings));
+    state->readings.ttl_clock_ms = kv_state_ttl_clock_ms(state);
+}
+
 static int carry_out_v3(struct kv_machine *m, const struct kv_command *command,
                         struct kv_result *result_out)
 {
@@ -223,6 +229,9 @@ static int carry_out_v3(struct kv_machine *m, const struct kv_command *command,
         return machine__carry_out_txn(m, command->payload, result_out);
     case KV_OP_TICK:
         m->next_state.clock_ms = machine__deadline_in(m, kv_tick_elapsed_ms(command));
+        return DKV_OK;
+    case KV_OP_DOWNTIME:
+        count_downtime(&m->next_state, command->payload);
         return DKV_OK;
     case KV_OP_RENEW:
         return renew(m, command);
