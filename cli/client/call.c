@@ -59,16 +59,20 @@ size_t call_fragile_path_length(struct call *call)
     return is_fragile ? len : 0;
 }
 
-/* A node of 0.10 ignores Dkv-Path-Length, and below a path the proxy is certain to rewrite. */
+/* A proxy below a path decodes the slash in the name of a user or role, which then names another
+ * route.  The decoded path keeps its length, so the node cannot notice that. */
 bool call_keeps_path(const struct client *client, struct call *call)
 {
-    for (size_t i = 0; i < client->count; i++) {
-        if (!endpoint_has_path(&client->endpoints[i]) || call_fragile_path_length(call) == 0)
+    const char *target = buf_to_text(&call->target);
+    bool has_encoded_slash = memmem(target, strcspn(target, "?"), "%2F", 3) != NULL;
+
+    for (size_t i = 0; has_encoded_slash && i < client->count; i++) {
+        if (!endpoint_has_path(&client->endpoints[i]))
             continue;
         call->verdict = (struct verdict){.exit = CTL_USAGE};
         (void)snprintf(call->verdict.text, sizeof(call->verdict.text),
-                       "the proxy at %s may change the slashes or dots of this name, and so reach "
-                       "another; use an endpoint without a path, or \"dkvctl txn\" for a key",
+                       "the proxy at %s would decode the slash in this name, and so reach "
+                       "another; use an endpoint without a path",
                        client->endpoints[i].url);
         return false;
     }

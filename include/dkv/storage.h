@@ -327,8 +327,7 @@ struct dkv_storage_ops {
      * DKV_PENDING the daemon applies batches for a moment, and calls again.  Without this slot a
      * purge does not succeed. */
     int (*rewrite)(struct dkv_store *store, struct dkv_rewrite *rewrite, struct dkv_error *err);
-    /* Optional; since 1.3; needs DKV_CAP_SCAN.  Like scan_keys(), but in place of each value it emits
-     * the value's length, as a uint64_t in the machine's byte order.  Only dkv 0.5 calls it. */
+    /* Since 1.3.  Nothing calls this slot, so leave it NULL. */
     int (*scan_sizes)(struct dkv_reader *reader, struct dkv_scan *scan);
 
     /* Optional; since 1.4; without an open store.  Emits each record that it can verify in the

@@ -4,7 +4,6 @@ from __future__ import annotations
 import enum
 import json
 import math
-import re
 import urllib.parse
 from dataclasses import dataclass, field
 from typing import Any
@@ -21,14 +20,6 @@ TRANSIENT = {408, 429, 500, 502, 503, 504}
 # The code says that another cluster has, or may have, taken the place of the client's.
 REPLACED = "cluster_replaced"
 KEY_PARAMETERS = {"key", "prefix", "from", "to"}
-# A node of 0.10 refuses the requests that it does not know with these codes, and with these words in the detail.
-UNKNOWN_TO_OLDER_NODES = {
-    "method_not_allowed": "",
-    "bad_query": r'^"(from|to|reverse)" is not known here',
-    "bad_lease": '"keep" is not a lease id',
-    "unknown_field": r"\.(add|from|to)(_b64)?: there is no such field",
-    "wrong_type": r"^if\[\d+\]\.value: it is a number",
-}
 
 
 class Kind(enum.Enum):
@@ -118,10 +109,6 @@ class Failure(Exception):
     def is_rate_limit(self) -> bool:
         """nginx limits the rate with 503, which then has no problem document."""
         return self.status == 429 or (self.status == 503 and not self.code)
-
-    @property
-    def is_of_older_node(self) -> bool:
-        return self.code in UNKNOWN_TO_OLDER_NODES and bool(re.search(UNKNOWN_TO_OLDER_NODES[self.code], str(self)))
 
 
 def failure_of(response: Response) -> Failure:

@@ -5,7 +5,7 @@
 #include "base/rng.h"
 #include "db.h"
 
-enum scan_kind { SCAN_VALUES, SCAN_KEYS, SCAN_SIZES, SCAN_REVERSE, SCAN_KEYS_REVERSE };
+enum scan_kind { SCAN_VALUES, SCAN_KEYS, SCAN_REVERSE, SCAN_KEYS_REVERSE };
 
 static bool is_reverse(enum scan_kind kind)
 {
@@ -30,10 +30,7 @@ static int step(void *ctx, struct dkv_slice key, struct dkv_slice value)
     if (pair == NULL)
         suite_fail(__FILE__, __LINE__, "the scan gave a key that is not there");
     at = (size_t)(pair - walk->model->pairs);
-    if (walk->kind == SCAN_SIZES)
-        CHECK(slice_compare(
-                  value, (struct dkv_slice){&(uint64_t){pair->value.len}, sizeof(uint64_t)}) == 0);
-    else if (walk->kind == SCAN_KEYS || walk->kind == SCAN_KEYS_REVERSE)
+    if (walk->kind == SCAN_KEYS || walk->kind == SCAN_KEYS_REVERSE)
         CHECK(slice_is_head_of(value, pair->value));
     else
         CHECK(slice_compare(pair->value, value) == 0);
@@ -75,8 +72,7 @@ static uint64_t find_range(const struct model *model, const struct scan_range *r
 static void expect_range(struct db *db, const struct model *model, const struct scan_range *range,
                          uint64_t stop, enum scan_kind kind)
 {
-    static const char *const names[] = {"scan", "scan_keys", "scan_sizes", "scan_reverse",
-                                        "scan_keys_reverse"};
+    static const char *const names[] = {"scan", "scan_keys", "scan_reverse", "scan_keys_reverse"};
     struct walk walk = {.model = model,
                         .is_ordered = (db->store->caps & DKV_CAP_ORDERED) != 0,
                         .kind = kind,
@@ -93,8 +89,6 @@ static void expect_range(struct db *db, const struct model *model, const struct 
         CHECK_STATUS(
             read_scan_reverse(db->reader, db->home, range, kind == SCAN_KEYS_REVERSE, step, &walk),
             DKV_OK);
-    else if (kind == SCAN_SIZES)
-        CHECK_STATUS(read_scan_sizes(db->reader, db->home, range, step, &walk), DKV_OK);
     else if (kind == SCAN_KEYS)
         CHECK_STATUS(read_scan_keys(db->reader, db->home, range, step, &walk), DKV_OK);
     else
@@ -117,8 +111,6 @@ void db_expect_range(struct db *db, const struct model *model, const struct scan
     expect_range(db, model, range, stop, SCAN_VALUES);
     if (db->store->ops->scan_keys != NULL)
         expect_range(db, model, range, stop, SCAN_KEYS);
-    if (db->store->ops->scan_sizes != NULL)
-        expect_range(db, model, range, stop, SCAN_SIZES);
     if (read_can_reverse(db->reader, db->home))
         expect_reverse(db, model, range, stop);
 }

@@ -298,13 +298,6 @@ int read_scan(struct dkv_reader *reader, struct event_base *base, const struct s
     return scan_with(reader->store->ops->scan, reader, base, range, visit, ctx);
 }
 
-int read_scan_sizes(struct dkv_reader *reader, struct event_base *base,
-                    const struct scan_range *range,
-                    int (*visit)(void *, struct dkv_slice, struct dkv_slice), void *ctx)
-{
-    return scan_with(reader->store->ops->scan_sizes, reader, base, range, visit, ctx);
-}
-
 int read_scan_keys(struct dkv_reader *reader, struct event_base *base,
                    const struct scan_range *range,
                    int (*visit)(void *, struct dkv_slice, struct dkv_slice), void *ctx)

@@ -87,9 +87,6 @@ struct scan_range {
 };
 int read_scan(struct dkv_reader *reader, struct event_base *base, const struct scan_range *range,
               int (*visit)(void *, struct dkv_slice, struct dkv_slice), void *ctx);
-int read_scan_sizes(struct dkv_reader *reader, struct event_base *base,
-                    const struct scan_range *range,
-                    int (*visit)(void *, struct dkv_slice, struct dkv_slice), void *ctx);
 /* With scan_keys(), or with scan() if the store lacks that, as the daemon does. */
 int read_scan_keys(struct dkv_reader *reader, struct event_base *base,
                    const struct scan_range *range,

@@ -161,7 +161,7 @@ def test_a_key_behind_a_proxy_is_exact_or_refused():
                 equal((other.get(key), proxied.delete(key), other.get(key)), (b"v", True, None))
             assert proxied.txn([], [dkv.put("p//a", "v")])
             equal(run("--endpoints", url, "list", "p//").stdout.split()[-1], "p//a")
-    run("--endpoints", other.url + "/dkv", "user", "delete", "--yes", "a/roles/b", code=2, says="slashes or dots")
+    run("--endpoints", other.url + "/dkv", "user", "delete", "--yes", "a/roles/b", code=2, says="decode the slash")
     for key in fragile:
         run("--endpoints", other.url, "put", key, "v")
         equal((other.get(key), connect(other).delete(key)), (b"v", True))

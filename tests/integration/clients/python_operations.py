@@ -4,24 +4,11 @@
 import datetime
 import enum
 import inspect
-import json
 import random
 from unittest import mock
 
 from nodes import PATIENCE_S, Cluster, Tap, equal, tests_of
 from python_lib import CLIENTS, Relay, dkv, raises, run_with
-
-# A node of 0.10 gives these answers.
-REFUSALS = [
-    (lambda one: one.add("old/n"), 405, "method_not_allowed", "this path takes GET, HEAD, PUT, DELETE"),
-    (lambda one: one.touch("old/s"), 405, "method_not_allowed", "this path takes GET, HEAD, PUT, DELETE"),
-    (lambda one: one.put("old/s", "x", lease="keep"), 400, "bad_lease", 'lease "keep" is not a lease id; write'),
-    (lambda one: one.list("old/", reverse=True), 400, "bad_query", '"reverse" is not known here; GET on this path'),
-    (lambda one: one.count(start="old/"), 400, "bad_query", '"from" is not known here; GET on this path takes'),
-    (lambda one: one.txn([], [dkv.add("old/n")]), 400, "unknown_field", "then[0].add: there is no such field; known"),
-    (lambda one: one.txn([], [dkv.get(end="p")]), 400, "unknown_field", "then[0].get.to_b64: there is no such field"),
-    (lambda one: one.txn([dkv.compare("old/n", ">", value=0)], []), 400, "wrong_type", "if[0].value: it is a number;"),
-]
 
 
 def through(*relays):
@@ -188,18 +175,6 @@ def test_times_are_seconds_or_timedeltas():
         for kind, wrong in (TypeError, "30s"), (ValueError, float("nan")):
             with raises(kind, name + " must be a number of seconds"):
                 call(wrong)
-
-
-def test_an_older_node_is_passed_over():
-    client.put("old/s", "x", ttl=600)
-    old, new = Relay(node), Relay(node)
-    for call, status, code, detail in REFUSALS:
-        refusal = b"HTTP/1.0 %d No\r\n\r\n" % status + json.dumps({"code": code, "detail": detail}).encode()
-        old.on_request = mock.Mock(return_value=refusal)
-        with mock.patch("random.shuffle"):
-            assert call(through(old, new)) and old.on_request.called, detail
-        with raises(dkv.Error, detail, code="upgrade_first", may_have_applied=False):
-            call(through(old))
 
 
 def both_clients_have_the_same_methods():
