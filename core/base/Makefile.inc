@@ -27,6 +27,7 @@ libdkvcore_a_SOURCES += \
     core/base/log_writer.h core/base/log_writer.c \
     core/base/mailbox.h core/base/mailbox.c \
     core/base/mem.h core/base/mem.c \
+    core/base/mountinfo.h core/base/mountinfo.c \
     core/base/port_owner.h core/base/port_owner.c \
     core/base/recent.h core/base/recent.c \
     core/base/redact.h core/base/redact.c \

@@ -15,6 +15,7 @@
 
 #include "base/error.h"
 #include "base/file.h"
+#include "base/mountinfo.h"
 #include "common/denied.h"
 #include "datadir/internal.h"
 
@@ -46,9 +47,15 @@ static long mount_id_of(const char *path)
     return id;
 }
 
+static void copy_path(char to[PATH_MAX], const char *path)
+{
+    (void)snprintf(to, PATH_MAX, "%s", strcmp(path, "/") == 0 ? "" : path);
+}
+
 static bool find_mount(long id, struct mount_line *mount_out)
 {
     FILE *table = fopen("/proc/self/mountinfo", "re");
+    struct mountinfo mount;
     char *line = NULL;
     size_t size = 0;
     bool is_found = false;
@@ -56,16 +63,15 @@ static bool find_mount(long id, struct mount_line *mount_out)
     if (table == NULL)
         return false;
     while (!is_found && getline(&line, &size, table) > 0)
-        is_found = strtol(line, NULL, 10) == id && sscanf(line, "%*s %*s %*s %4095s %4095s",
-                                                          mount_out->root, mount_out->point) == 2;
+        is_found = mountinfo_parse(line, &mount) && mount.id == id;
     /* NFS shows every root as /, so it does not tell what was bound. */
-    is_found = is_found && strstr(line, " - nfs") == NULL;
+    is_found = is_found && strncmp(mount.type, "nfs", strlen("nfs")) != 0;
+    if (is_found) {
+        copy_path(mount_out->root, mount.root);
+        copy_path(mount_out->point, mount.point);
+    }
     free(line);
     (void)fclose(table);
-    if (is_found && strcmp(mount_out->root, "/") == 0)
-        mount_out->root[0] = '\0';
-    if (is_found && strcmp(mount_out->point, "/") == 0)
-        mount_out->point[0] = '\0';
     return is_found;
 }
 

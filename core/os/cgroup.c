@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/buf.h"
+#include "base/mountinfo.h"
 
 struct search {
     const char *root;
@@ -46,23 +47,6 @@ static bool lists_memory(char *controllers)
             return true;
     }
     return false;
-}
-
-/* In mountinfo, a space or a backslash is an octal escape.  systemd's names have backslashes. */
-static const char *unescape(char *path)
-{
-    char *to = path;
-
-    for (const char *at = path; *at != '\0'; at++) {
-        if (*at == '\\' && strspn(at + 1, "01234567") >= 3) {
-            *to++ = (char)((at[1] - '0') << 6 | (at[2] - '0') << 3 | (at[3] - '0'));
-            at += 3;
-        } else {
-            *to++ = *at;
-        }
-    }
-    *to = '\0';
-    return path;
 }
 
 /* The rest of the path, or NULL if it is neither `dir` nor below it. */
@@ -116,27 +100,21 @@ static void find_by_pid(struct search *s, const char *mount, const char *mount_r
     buf_fini(&pattern);
 }
 
-/* A line is "ID PARENT DEVICE ROOT MOUNT ... - TYPE SOURCE OPTIONS". */
 static void take_mount(struct search *s, char *line)
 {
-    enum { ROOT = 3, MOUNT, FIELDS };
-    const char *mount_root, *mount, *group;
-    char *fields[FIELDS];
+    struct mountinfo mount;
+    const char *group;
 
-    for (size_t i = 0; i < FIELDS; i++)
-        fields[i] = strsep(&line, " ");
-    if (line == NULL ||
-        strstr(line, s->version == CGROUP_V1 ? " - cgroup " : " - cgroup2 ") == NULL)
+    if (!mountinfo_parse(line, &mount) ||
+        strcmp(mount.type, s->version == CGROUP_V1 ? "cgroup" : "cgroup2") != 0)
         return;
-    if (s->version == CGROUP_V1 && !lists_memory(strrchr(line, ' ') + 1))
+    if (s->version == CGROUP_V1 && !lists_memory(mount.options))
         return;
-    mount_root = unescape(fields[ROOT]);
-    mount = unescape(fields[MOUNT]);
-    group = path_below(s->group, mount_root);
+    group = path_below(s->group, mount.root);
     if (group != NULL)
-        visit_upwards(s, mount, group);
-    else if (path_below(mount_root, "/..") != NULL)
-        find_by_pid(s, mount, mount_root);
+        visit_upwards(s, mount.point, group);
+    else if (path_below(mount.root, "/..") != NULL)
+        find_by_pid(s, mount.point, mount.root);
 }
 
 /* A line is "ID:CONTROLLERS:PATH", and version 2 names no controllers. */

@@ -5,7 +5,7 @@ fuzz_programs = tests/fuzz/fuzz_body tests/fuzz/fuzz_conf tests/fuzz/fuzz_connec
     tests/fuzz/fuzz_raft tests/fuzz/fuzz_target tests/fuzz/fuzz_token tests/fuzz/fuzz_vote \
     tests/fuzz/fuzz_txn tests/fuzz/fuzz_wal
 fuzz_programs += tests/fuzz/fuzz_archive tests/fuzz/fuzz_backup
-fuzz_programs += tests/fuzz/fuzz_history
+fuzz_programs += tests/fuzz/fuzz_history tests/fuzz/fuzz_mountinfo
 if HAVE_CMOCKA
 fuzz_programs += tests/fuzz/fuzz_replica tests/fuzz/fuzz_snapshot
 endif
@@ -54,6 +54,8 @@ tests_fuzz_fuzz_history_CPPFLAGS = $(fuzz_cppflags)
 tests_fuzz_fuzz_history_LDADD = $(FUZZ_LIBS)
 tests_fuzz_fuzz_http_SOURCES = tests/fuzz/fuzz_http.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_http_LDADD = $(FUZZ_LIBS)
+tests_fuzz_fuzz_mountinfo_SOURCES = tests/fuzz/fuzz_mountinfo.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_mountinfo_LDADD = $(FUZZ_LIBS)
 tests_fuzz_fuzz_peer_SOURCES = tests/fuzz/fuzz_peer.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_peer_LDADD = $(FUZZ_LIBS)
 tests_fuzz_fuzz_query_SOURCES = tests/fuzz/fuzz_query.c $(fuzz_api)
