@@ -16,5 +16,5 @@ libdkvcore_a_SOURCES += \
     core/access/fingerprint.h core/access/fingerprint.c \
     core/access/secret.h core/access/secret.c \
     core/access/table.h core/access/table.c core/access/table_json.h \
-    core/access/timestamp.h core/access/timestamp.c \
+    core/access/timestamp.h core/access/timestamp.c plugins/common/rfc3339.h \
     core/access/typo.h core/access/typo.c

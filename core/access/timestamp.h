@@ -8,8 +8,7 @@
 #define ACCESS_TIME_MAX_S INT64_C(253402300799) /* 9999-12-31T23:59:59Z */
 
 void access_time_format(int64_t time_s, char text_out[ACCESS_TIME_SIZE]);
-/* Takes any offset, either case, a space for the T and a leap second; drops fractions of a second.
- * NULL, or what is wrong. */
+/* This is rfc3339_parse without the fraction of a second. */
 const char *access_time_parse(const char *text, int64_t *time_out);
 
 /* The same in milliseconds.  Formatting takes no time before 1970, and returns `text_out`. */

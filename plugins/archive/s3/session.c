@@ -4,6 +4,7 @@
 
 #include <jansson.h>
 
+#include "common/rfc3339.h"
 #include "xml.h"
 
 #define XML_PARENT "/AssumeRoleWithWebIdentityResponse/AssumeRoleWithWebIdentityResult/Credentials/"
@@ -13,24 +14,6 @@ struct parser {
     const char *token_name;
     bool is_invalid;
 };
-
-/* The format is RFC 3339.  musl's strptime lacks %z. */
-static bool parse_time(const char *text, time_t *time_out)
-{
-    struct tm tm = {0}, zone = {0};
-    const char *rest = strptime(text, "%Y-%m-%dT%H:%M:%S", &tm), *end;
-
-    if (rest == NULL)
-        return false;
-    if (*rest == '.')
-        rest += 1 + strspn(rest + 1, "0123456789");
-    *time_out = timegm(&tm);
-    if (*rest != '+' && *rest != '-')
-        return strcmp(rest, "Z") == 0;
-    end = strptime(rest + 1, "%H:%M", &zone);
-    *time_out += (time_t)(*rest == '+' ? -60 : 60) * (zone.tm_hour * 60 + zone.tm_min);
-    return end != NULL && *end == '\0';
-}
 
 static bool copy_value(char *to, size_t size, const char *text)
 {
@@ -50,7 +33,11 @@ static void read_field(struct parser *p, const char *name, const char *text)
     } else if (strcmp(name, p->token_name) == 0) {
         p->is_invalid |= !copy_value(c->token, sizeof(c->token), text);
     } else if (strcmp(name, "Expiration") == 0) {
-        p->session->has_expiration = parse_time(text, &p->session->expiration);
+        int64_t time_s = 0;
+        int fraction_ms;
+
+        p->session->has_expiration = rfc3339_parse(text, &time_s, &fraction_ms) == NULL;
+        p->session->expiration = (time_t)time_s;
     }
 }
 
