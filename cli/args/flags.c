@@ -1,7 +1,7 @@
 /* The flags of all commands. */
 #include "cli/args/table.h"
 
-#include "cli/init/topology.h"
+#include "cli/limits.h"
 
 #define MS(n)   (UINT64_C(1000) * (n))
 #define DAYS(n) (MS(86400000) * (n))
@@ -175,7 +175,7 @@ const struct flag flags[FLAG_COUNT] = {
         .help = "The DNS domain of Kubernetes, unless it is cluster.local."},
     [FLAG_DAYS] = {"days", TYPE_NUMBER, "N",
         "How long certificates are valid; 0 for as long as the CA. The directory remembers it.",
-        .fallback = "0", .max = TOPOLOGY_DAYS_MAX},
+        .fallback = "0", .max = CLUSTER_DAYS_MAX},
     [FLAG_UNCHECKED] = {"force", TYPE_SWITCH,
         .help = "Go on without the nodes and clients that are behind. This can lock them out."},
     [FLAG_HTTP_PORT] = {"http-port", TYPE_NUMBER, "PORT", "The port of the REST API and the web UI.",

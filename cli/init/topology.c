@@ -122,7 +122,7 @@ int topology_check(const json_t *topology, struct dkv_error *err)
         return dkv_error_set(err, DKV_EINVAL, "its version is not %d; use the dkvctl that wrote it",
                              TOPOLOGY_VERSION);
     if (topology_node_count(topology) == 0 || !json_is_array(clients) ||
-        !json_is_integer(json_object_get(topology, "days")) || days > TOPOLOGY_DAYS_MAX)
+        !json_is_integer(json_object_get(topology, "days")) || days > CLUSTER_DAYS_MAX)
         return dkv_error_set(err, DKV_EINVAL, "nodes, clients or days is missing or wrong");
     if (field_u64(topology, "rotation") > ROTATION_RETIRE ||
         (topology_rotation(topology) != ROTATION_NONE) !=

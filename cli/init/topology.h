@@ -4,8 +4,9 @@
 #define CLI_INIT_TOPOLOGY_H
 
 #include "cli/fields.h"
+#include "cli/limits.h"
 
-enum { TOPOLOGY_VERSION = 2, TOPOLOGY_DAYS_MAX = 36500, TOPOLOGY_ARCHIVE_KEYS = 3 };
+enum { TOPOLOGY_VERSION = 2, TOPOLOGY_ARCHIVE_KEYS = 3 };
 
 /* The steps of a CA's rotation.  cluster.json has these numbers. */
 enum topology_rotation {
