@@ -81,6 +81,15 @@ int replica__step(struct replica *r, struct raft_event *event)
     return status;
 }
 
+const struct replica_peer *replica__find_peer(const struct replica *r, raft_id id)
+{
+    for (size_t i = 0; i < r->peers_count; i++) {
+        if (r->peers[i].member.id == id)
+            return &r->peers[i];
+    }
+    return NULL;
+}
+
 struct replica_peer *replica__peer(struct replica *r, raft_id id)
 {
     for (size_t i = 0; i < r->peers_count; i++) {
@@ -97,11 +106,9 @@ bool replica__is_alone(const struct replica_config *config)
 
 const struct replica_member *replica_member(const struct replica *replica, raft_id id)
 {
-    for (size_t i = 0; i < replica->peers_count; i++) {
-        if (replica->peers[i].member.id == id)
-            return &replica->peers[i].member;
-    }
-    return NULL;
+    const struct replica_peer *peer = replica__find_peer(replica, id);
+
+    return peer != NULL ? &peer->member : NULL;
 }
 
 const struct replica_member *replica_member_at(const struct replica *replica, size_t i)

@@ -27,8 +27,6 @@ void client__close(struct replica *r)
 {
     struct client_state *c = r->client;
 
-    for (size_t i = 0; i < r->peers_count; i++)
-        buf_fini(&r->peers[i].results);
     pending_fini(&c->pending);
     free(c->payloads);
     free(c->proposed);

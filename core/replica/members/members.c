@@ -296,12 +296,18 @@ static bool update(struct replica_peer *peer, const struct raft_member *member)
     return has_moved;
 }
 
+void members__free_peer(struct replica_peer *peer)
+{
+    buf_fini(&peer->results);
+    warning_list_fini(&peer->warnings.list);
+}
+
 static void forget_peer(struct replica *r, struct replica_peer *peer)
 {
     dkv_assert(peer->sender == NULL);
     if (peer->member.id == r->leader)
         r->members->removed_leader = peer->member;
-    buf_fini(&peer->results);
+    members__free_peer(peer);
 }
 
 void replica__follow_members(struct replica *r, const struct raft_members *members)

@@ -14,6 +14,8 @@ void members__open(struct replica *r)
 
 void members__close(struct replica *r)
 {
+    for (size_t i = 0; i < r->peers_count; i++)
+        members__free_peer(&r->peers[i]);
     free(r->members->hellos);
     free(r->members);
     r->members = NULL;

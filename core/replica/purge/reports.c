@@ -4,7 +4,6 @@
 
 #include <string.h>
 
-#include "base/assert.h"
 #include "base/text.h"
 
 #define REPEAT_US  SECONDS(1)
@@ -29,33 +28,24 @@ static struct purge_report own_report(const struct replica *r)
     return report;
 }
 
-static struct purge_peer *find_peer(const struct replica *r, raft_id id)
+static struct purge_report report_of(const struct replica *r, const struct replica_peer *peer)
 {
-    for (size_t i = 0; i < MEMBERS_MAX; i++) {
-        if (r->purge->peers[i].id == id)
-            return &r->purge->peers[i];
-    }
-    return NULL;
-}
+    const struct purge_peer *heard = &peer->purge;
 
-static struct purge_report report_of(const struct replica *r, raft_id id)
-{
-    const struct purge_peer *peer = find_peer(r, id);
-
-    if (id == r->config.self)
+    if (peer->member.id == r->config.self)
         return own_report(r);
-    if (peer != NULL && peer->report.progress == PURGE_DONE &&
-        peer->report.revision >= r->state.purged)
-        return peer->report;
-    if (!replica__can_reach(r, id) || (peer != NULL && r->now_us >= peer->heard_us + SILENCE_US))
+    if (heard->report.progress == PURGE_DONE && heard->report.revision >= r->state.purged)
+        return heard->report;
+    if (!replica__can_reach(r, peer->member.id) ||
+        (heard->heard_us != 0 && r->now_us >= heard->heard_us + SILENCE_US))
         return (struct purge_report){.progress = PURGE_DOWN};
-    return peer != NULL ? peer->report : (struct purge_report){.progress = PURGE_WAITING};
+    return heard->report;
 }
 
 void purge__list_members(struct replica *r, struct buf *to)
 {
     for (size_t i = 0; i < r->peers_count && r->state.purged != 0; i++) {
-        struct purge_member member = {.report = report_of(r, r->peers[i].member.id)};
+        struct purge_member member = {.report = report_of(r, &r->peers[i])};
 
         /* To have finished an earlier purge does not count. */
         if (member.report.revision < r->state.purged && member.report.progress == PURGE_DONE)
@@ -69,18 +59,18 @@ void purge__list_members(struct replica *r, struct buf *to)
 }
 
 /* The leader comes last, so that leadership moves only once. */
-static unsigned claim_of(const struct replica *r, raft_id id)
+static unsigned claim_of(const struct replica *r, const struct replica_peer *peer)
 {
     enum { NONE, LEADER, FOLLOWER, GRANTED, AT_WORK };
-    struct purge_report report = report_of(r, id);
+    struct purge_report report = report_of(r, peer);
 
     if (report.progress == PURGE_AT_LOG || report.progress == PURGE_AT_STORAGE)
         return AT_WORK;
     if (report.progress != PURGE_WAITING || report.revision == 0)
         return NONE;
-    if (id == r->purge->turn)
+    if (peer->member.id == r->purge->turn)
         return GRANTED;
-    if (id != r->config.self)
+    if (peer->member.id != r->config.self)
         return FOLLOWER;
     return r->peers_count == 1 || r->now_us >= r->purge->began_us + REPEAT_US ? LEADER : NONE;
 }
@@ -91,7 +81,7 @@ static raft_id choose_turn(const struct replica *r)
     unsigned best = 0;
 
     for (size_t i = 0; i < r->peers_count; i++) {
-        unsigned claim = claim_of(r, r->peers[i].member.id);
+        unsigned claim = claim_of(r, &r->peers[i]);
 
         if (claim > best) {
             best = claim;
@@ -129,23 +119,10 @@ void purge__exchange_reports(struct replica *r)
     }
 }
 
-/* There is a slot for each member, once those of former members are reused. */
-static struct purge_peer *slot_for(const struct replica *r, raft_id member)
-{
-    struct purge_peer *slot = find_peer(r, member);
-
-    for (size_t i = 0; slot == NULL && i < MEMBERS_MAX; i++) {
-        if (replica_member(r, r->purge->peers[i].id) == NULL)
-            slot = &r->purge->peers[i];
-    }
-    dkv_assert(slot != NULL);
-    return slot;
-}
-
 bool purge__on_report(struct replica *r, const struct peer_frame *frame)
 {
     struct decoder d = frame_decoder(frame);
-    struct purge_peer heard = {.id = frame->from, .heard_us = r->now_us};
+    struct purge_peer heard = {.heard_us = r->now_us};
     raft_id turn;
 
     heard.report.revision = decoder_u64(&d);
@@ -156,7 +133,7 @@ bool purge__on_report(struct replica *r, const struct peer_frame *frame)
     (void)decoder_string(&d, heard.report.error, sizeof(heard.report.error));
     if (d.failed || heard.report.progress > PURGE_DONE)
         return false;
-    *slot_for(r, frame->from) = heard;
+    frame->sender->purge = heard;
     if (frame->from == r->leader)
         r->purge->turn = turn;
     return true;

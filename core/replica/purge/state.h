@@ -40,12 +40,6 @@ struct purge_rewrite {
     struct kv_rewrite work;
 };
 
-struct purge_peer {
-    raft_id id; /* 0: this slot is free */
-    uint64_t heard_us;
-    struct purge_report report;
-};
-
 struct purge_listing {
     struct purge_job run;
     struct list waiting, served; /* of requests */
@@ -75,7 +69,6 @@ struct purge_state {
     struct purge_rewrite rewrite;
 
     raft_id turn;
-    struct purge_peer peers[MEMBERS_MAX];
     struct buf sent;
     uint64_t send_us;
 

@@ -5,25 +5,8 @@
  * one costs another snapshot at worst, and snapshot.c limits what they can retain. */
 #include "replica/snapshot/state.h"
 
-#include "base/assert.h"
-
 /* In election timeouts. */
 enum { SOURCE_TIMEOUTS = 5, NEW_LEADER_TIMEOUTS = 10 };
-
-static struct retention_peer *record_of(struct replica *r, raft_id member)
-{
-    struct retention_peer *all = r->snapshots->retention, *unused = NULL;
-
-    for (struct retention_peer *p = all; p < all + MEMBERS_MAX; p++) {
-        if (p->id == member)
-            return p;
-        if (unused == NULL && replica__peer(r, p->id) == NULL)
-            unused = p;
-    }
-    dkv_assert(unused != NULL);
-    *unused = (struct retention_peer){.id = member};
-    return unused;
-}
 
 /* 0 stands for none.  A need that the log no longer meets retains nothing. */
 static raft_index add_need(const struct raft_status *status, raft_index first, raft_index need)
@@ -65,9 +48,10 @@ static raft_index first_for_replication(const struct replica *r)
 
 /* Raft soon forgets a silent member, which would waste the snapshot that it has just got. */
 static raft_index first_after_snapshot(const struct replica *r, const struct raft_status *status,
-                                       const struct retention_peer *p)
+                                       const struct replica_peer *peer)
 {
-    const struct raft_peer_status *progress = replica__progress(status, p->id);
+    const struct raft_peer_status *progress = replica__progress(status, peer->member.id);
+    const struct retention_peer *p = &peer->retention;
 
     if (progress == NULL || progress->match >= p->caught_up_index ||
         r->now_us > progress->contact_us + SNAPSHOT_GIVE_UP_US)
@@ -87,18 +71,16 @@ static raft_index first_for_snapshots(const struct replica *r, const struct raft
 
         if (sender != NULL)
             first = add_need(status, first, max_u64(sender->what.index, sender->awaited) + 1);
+        first = add_need(status, first, first_after_snapshot(r, status, &r->peers[i]));
     }
-    for (size_t i = 0; i < MEMBERS_MAX; i++)
-        first = add_need(status, first, first_after_snapshot(r, status, &s->retention[i]));
     return first;
 }
 
-void snapshot__retain_after(struct replica *r, raft_id peer, raft_index snapshot_index)
+void snapshot__retain_after(const struct replica *r, struct replica_peer *peer,
+                            raft_index snapshot_index)
 {
-    struct retention_peer *p = record_of(r, peer);
-
-    p->snapshot_index = snapshot_index;
-    p->caught_up_index = r->commit_index;
+    peer->retention.snapshot_index = snapshot_index;
+    peer->retention.caught_up_index = r->commit_index;
 }
 
 /* A new leader needs a while to learn where the members stand. */
@@ -109,14 +91,14 @@ static bool is_leader_settled(const struct replica *r)
 }
 
 /* A node that is gone cannot withdraw its request. */
-static bool is_in_force(const struct replica *r, const struct retention_peer *p)
+static bool is_in_force(const struct replica *r, const struct replica_peer *peer)
 {
-    uint64_t age_us = r->now_us - p->request.at_us;
+    uint64_t age_us = r->now_us - peer->retention.request.at_us;
 
-    if (p->request.first == 0 || age_us > SNAPSHOT_GIVE_UP_US)
+    if (peer->retention.request.first == 0 || age_us > SNAPSHOT_GIVE_UP_US)
         return false;
     return age_us < SOURCE_TIMEOUTS * raft_timeout_us(r->raft) || !is_leader_settled(r) ||
-           replica__can_reach(r, p->id);
+           replica__can_reach(r, peer->member.id);
 }
 
 raft_index snapshot__first_wanted(const struct replica *r)
@@ -129,13 +111,13 @@ raft_index snapshot__first_wanted(const struct replica *r)
     first = add_need(&status, first_for_replication(r), first_for_snapshots(r, &status));
     if (r->role != RAFT_LEADER)
         first = add_need(&status, first, s->requested.first);
-    for (size_t i = 0; i < MEMBERS_MAX; i++) {
-        const struct retention_peer *p = &s->retention[i];
+    for (size_t i = 0; i < r->peers_count; i++) {
+        const struct replica_peer *p = &r->peers[i];
         /* A leader's request is a lower bound, so a log that begins later may still suffice. */
-        raft_index least = p->id == r->leader ? status.compacted + 1 : 0;
+        raft_index least = p->member.id == r->leader ? status.compacted + 1 : 0;
 
         if (is_in_force(r, p))
-            first = add_need(&status, first, max_u64(p->request.first, least));
+            first = add_need(&status, first, max_u64(p->retention.request.first, least));
     }
     return first;
 }
@@ -206,17 +188,19 @@ bool snapshot__on_retain(struct replica *r, const struct peer_frame *frame)
     request.source = decoder_u64(&d);
     if (d.failed || request.first > RAFT_NUMBER_MAX || (request.source != 0 && request.first == 0))
         return false;
-    record_of(r, frame->from)->request = request;
+    frame->sender->retention.request = request;
     return true;
 }
 
 bool snapshot__awaits_request(struct replica *r, raft_id peer)
 {
-    if (!replica__peer(r, peer)->member.is_learner || record_of(r, peer)->request.at_us != 0 ||
+    const struct replica_peer *known = replica__peer(r, peer);
+
+    if (!known->member.is_learner || known->retention.request.at_us != 0 ||
         r->now_us >= r->leader_since_us + SOURCE_TIMEOUTS * raft_timeout_us(r->raft))
         return false;
-    for (size_t i = 0; i < MEMBERS_MAX; i++) {
-        if (is_in_force(r, &r->snapshots->retention[i]))
+    for (size_t i = 0; i < r->peers_count; i++) {
+        if (is_in_force(r, &r->peers[i]))
             return true;
     }
     return false;
@@ -224,7 +208,7 @@ bool snapshot__awaits_request(struct replica *r, raft_id peer)
 
 raft_index snapshot__sent_by_other(struct replica *r, raft_id peer)
 {
-    const struct retention_request *request = &record_of(r, peer)->request;
+    const struct retention_request *request = &replica__peer(r, peer)->retention.request;
     const struct raft_peer_status *progress;
     struct raft_status status;
 

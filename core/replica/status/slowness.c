@@ -49,7 +49,7 @@ static uint64_t usual_us(const struct replica *r, const struct timed_member *mem
     size_t count = 0;
 
     for (size_t i = 0; i < r->peers_count; i++) {
-        const struct timed_member *other = status__timed(r, r->peers[i].member.id);
+        const struct timed_member *other = status__timed(r, &r->peers[i]);
 
         if (other != NULL && other != member && other->hears_majority)
             figures[count++] = figure_us(&other->timing, cause);

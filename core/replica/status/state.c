@@ -15,7 +15,7 @@ void status__open(struct replica *r)
 
 void status__close(struct replica *r)
 {
-    status__close_warnings(r);
+    buf_fini(&r->status->warnings);
     free(r->status);
     r->status = NULL;
 }

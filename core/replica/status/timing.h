@@ -5,14 +5,9 @@
 
 #include "replica/status/api.h"
 
-enum { TIMING_INTERVAL_US = 1000 * 1000, TIMING_SAMPLES = 5 };
+enum { TIMING_INTERVAL_US = 1000 * 1000 };
 /* A condition counts once it has held for so many intervals. */
 enum { TIMING_SUSTAINED = 10 };
-
-struct sample_window {
-    uint64_t us[TIMING_SAMPLES]; /* the newest first */
-    size_t count;
-};
 
 /* The samples of the present interval. */
 struct sample_sum {
@@ -29,18 +24,6 @@ struct measure_state {
     struct replica_job probe;
     uint64_t probe_due_us;
     uint64_t probe_took_us; /* the job's */
-};
-
-struct timed_member {
-    raft_id id;        /* 0: the slot is free */
-    uint64_t heard_us; /* 0: it has sent no timing */
-    struct member_timing timing;
-    bool hears_majority;
-    uint8_t voters_heard;     /* itself among them */
-    uint64_t yielded_cost_us; /* at which it has given up leadership; 0: not lately */
-    struct sample_window round_trips;
-    uint64_t reverse_trip_us; /* its own figure for that round trip */
-    unsigned better_score;    /* for how long it has been clearly better than this leader */
 };
 
 struct slowness_state {
@@ -61,7 +44,6 @@ struct placement_state {
 
 struct timing_state {
     uint64_t due_us;
-    struct timed_member members[MEMBERS_MAX]; /* this node among them */
     struct measure_state measure;
     struct slowness_state slowness;
     struct placement_state placement;
@@ -95,8 +77,8 @@ uint64_t status__ranked(uint64_t *values, size_t count, size_t rank);
 void status__end_interval(struct replica *r);
 
 /* timing.c */
-/* NULL unless the member's timing is current. */
-struct timed_member *status__timed(const struct replica *r, raft_id id);
+/* NULL unless the member's timing is current. `peer` may be NULL. */
+const struct timed_member *status__timed(const struct replica *r, const struct replica_peer *peer);
 /* This node's last samples, instead of their medians. */
 struct member_timing status__newest_timing(const struct replica *r);
 

@@ -179,7 +179,7 @@ static const struct replica_peer *find_better_storage(struct replica *r)
 static bool can_make_a_snapshot(const struct heir_candidate *c)
 {
     return can_take_writes(c) && c->peer->sender == NULL &&
-           !status__peer_warns_of(c->replica, c->peer->member.id, WARNING_SNAPSHOT_SPACE);
+           !status__peer_warns_of(c->peer, WARNING_SNAPSHOT_SPACE);
 }
 
 static void hand_over(struct replica *r, const struct replica_peer *to)
