@@ -278,7 +278,8 @@ static void needed_commands_are_named(void **state)
 
 static void optional_commands_may_be_renamed(void **state)
 {
-    static const char *const optional[] = {"CONFIG", "SELECT", "EVALSHA", "SCRIPT", "INFO"};
+    static const char *const optional[] = {"CONFIG", "SELECT", "EVALSHA",
+                                           "SCRIPT", "INFO",   "CLIENT"};
     struct fixture *f = *state;
 
     for (size_t i = 0; i < sizeof(optional) / sizeof(optional[0]); i++) {
@@ -303,6 +304,40 @@ static void optional_commands_may_be_revoked(void **state)
     WAIT_FOR(f, f->store->ops->full(f->store) != NULL);
     server_say(f, "CONFIG SET maxmemory 0");
     WAIT_FOR(f, f->store->ops->full(f->store) == NULL);
+}
+
+static int put_large_values(struct fixture *f, uint64_t index)
+{
+    enum { COUNT = 12 };
+    static const char keys[COUNT] = {'b', 'c', 'd', 'e', 'f', 'g', 'h', 'i', 'j', 'k', 'l', 'm'};
+    static char value[1 << 20];
+    struct dkv_mutation puts[COUNT];
+
+    for (size_t i = 0; i < COUNT; i++)
+        puts[i] = (struct dkv_mutation){
+            .kind = DKV_PUT, .key = {&keys[i], 1}, .value = {value, sizeof(value)}};
+    return apply_many(f, index, puts, COUNT);
+}
+
+static void a_limit_on_the_memory_of_clients(void **state)
+{
+    struct fixture *f = *state;
+
+    if (server_say(f, "EVAL %s 0", "return redis.REDIS_VERSION and 7 or 6") < 7)
+        skip();
+    server_say(f, "CONFIG SET maxmemory 100mb maxmemory-clients %s", "5%");
+    fill(f);
+    assert_int_equal(put_large_values(f, 2), DKV_OK);
+    store_shut(f);
+    server_say(f, "ACL SETUSER default -client|no-evict");
+    expect_refusal(f, DKV_EINVAL, "CONFIG SET maxmemory-clients");
+    /* Now only a write can show the limit. */
+    server_say(f, "ACL SETUSER default -config");
+    store_open(f);
+    WAIT_FOR(f, put_large_values(f, 3) != DKV_OK && explains(f, "allow CLIENT NO-EVICT"));
+    server_say(f, "ACL SETUSER default +client|no-evict");
+    WAIT_FOR(f, put_large_values(f, 3) == DKV_OK);
+    assert_true(explains(f, NULL));
 }
 
 /* The ACLs of 0.10 did not name this command. */
@@ -355,6 +390,7 @@ static int run(void)
         TEST(needed_commands_are_named),
         TEST(optional_commands_may_be_renamed),
         TEST(optional_commands_may_be_revoked),
+        TEST(a_limit_on_the_memory_of_clients),
         TEST(only_reverse_scans_need_their_command),
         TEST(a_volatile_policy),
     };

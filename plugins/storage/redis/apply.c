@@ -6,7 +6,7 @@
 
 #include "common/storage.h"
 
-enum { TRIES_MAX = 6, RUN_TEXT_MAX = 24 };
+enum { TRIES_MAX = 6, DROPPED_TRIES_MAX = 3, RUN_TEXT_MAX = 24 };
 
 /* "P12D3": how many mutations of one kind follow each other. */
 static bool describe_runs(struct apply_call *call)
@@ -126,6 +126,7 @@ static int succeed(struct apply_call *call, bool is_repeated)
 
     store_set_moment(store, moment_after(call));
     store->uncertain = 0;
+    store->dropped_tries = 0;
     store->stats.batches++;
     store->stats.batches_repeated += is_repeated;
     store_accepted(store, true);
@@ -187,6 +188,18 @@ static int judge(struct apply_call *call, const redisReply *reply)
     return DKV_EUNCERTAIN;
 }
 
+/* Redis gives no reason when a client exceeds a limit, and the daemon repeats the same batch. */
+static int on_lost_connection(struct redis_store *store, const struct request *request)
+{
+    if (!request->was_sent)
+        return DKV_EUNAVAIL;
+    if (store_is_away(store))
+        store->dropped_tries = 0;
+    else if (++store->dropped_tries >= DROPPED_TRIES_MAX)
+        store_note_batch_dropped(store);
+    return DKV_EUNCERTAIN;
+}
+
 static void on_answer(struct request *request, const redisReply *reply)
 {
     struct apply_call *call = (struct apply_call *)request;
@@ -198,7 +211,7 @@ static void on_answer(struct request *request, const redisReply *reply)
     else if (link_is_closing(request->link))
         status = DKV_ECANCELED;
     else
-        status = request->was_sent ? DKV_EUNCERTAIN : DKV_EUNAVAIL;
+        status = on_lost_connection(call->store, request);
     if (status == DKV_PENDING)
         return;
     if (status == DKV_EUNCERTAIN)

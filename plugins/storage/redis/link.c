@@ -18,6 +18,9 @@ enum {
 
 enum link_state { LINK_DOWN, LINK_GREETING, LINK_UP };
 
+/* The last commands of a greeting, by the number of replies that follow theirs. */
+enum { REPLY_META, REPLY_NO_EVICT, REPLY_PROBE };
+
 struct queue {
     struct request *first, *last;
 };
@@ -291,13 +294,13 @@ static void on_writable(evutil_socket_t fd, short what, void *arg)
 /* Whether an error in the greeting makes the connection useless. */
 static bool ends_greeting(const struct fault *fault, unsigned replies_left)
 {
-    /* The last command reads the content, which store_refused() judges. */
-    if (replies_left == 0)
+    /* store_refused() judges the content. */
+    if (replies_left == REPLY_META)
         return fault->kind != FAULT_WRONG_TYPE;
-    /* The one before it is the write probe.  A primary that refuses writes still serves reads. */
-    if (replies_left == 1)
+    /* A primary that refuses writes still serves reads. */
+    if (replies_left == REPLY_PROBE)
         return fault->kind != FAULT_READ_ONLY && fault->kind != FAULT_NO_MEMORY;
-    return true;
+    return replies_left != REPLY_NO_EVICT;
 }
 
 static void on_greeting(struct request *request, const redisReply *reply)
@@ -327,18 +330,19 @@ static void on_greeting(struct request *request, const redisReply *reply)
         (void)store_judge(store, link->greeted, reply_text(reply));
 }
 
-/* Authenticates, selects the database, makes sure that the server is no replica, and asks for the
- * state of the content. */
+/* Authenticates, selects the database, makes sure that the server is no replica, exempts the
+ * connection from eviction, and asks for the state of the content. */
 static void greet(struct link *link)
 {
     static const struct fault no_memory = {FAULT_TRANSIENT, "no memory for a connection"};
-    unsigned replies = 2;
+    unsigned replies = REPLY_PROBE + 1;
 
     link->greeted = store_moment(link->store);
     link->mark = 0;
     replies += store_write_auth(link->store, &link->output);
     replies += store_write_select(link->store, &link->output);
     store_write_probe(link->store, &link->output);
+    store_write_no_evict(&link->output);
     wire_command(&link->output, "HGET", link->store->keys[KEY_DATA], "", NULL);
     if (link->output.is_short) {
         drop(link, &no_memory);

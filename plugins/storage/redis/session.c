@@ -162,13 +162,29 @@ int session_select(struct session *session)
     return store_write_select(session->store, &session->output) ? expect_ok(session) : DKV_OK;
 }
 
+int session_forbid_eviction(struct session *session, bool *is_exempt_out)
+{
+    redisReply *reply;
+
+    store_write_no_evict(&session->output);
+    reply = session_ask(session);
+    if (reply == NULL)
+        return session->status;
+    *is_exempt_out = reply->type != REDIS_REPLY_ERROR;
+    freeReplyObject(reply);
+    return DKV_OK;
+}
+
 int session_open_store(struct session *session, struct redis_store *store)
 {
     struct address address = store_address(store);
     int status = session_open(session, store, &address);
+    bool is_exempt;
 
     if (status == DKV_OK)
         status = session_select(session);
+    if (status == DKV_OK)
+        status = session_forbid_eviction(session, &is_exempt);
     if (status != DKV_OK)
         session_close(session);
     return status;

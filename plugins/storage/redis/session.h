@@ -24,6 +24,8 @@ int session_open(struct session *session, const struct redis_store *store,
                  const struct address *address);
 /* Selects the database of the options.  On failure status and fault are set. */
 int session_select(struct session *session);
+/* Asks for an exemption from maxmemory-clients.  It fails only if the connection does. */
+int session_forbid_eviction(struct session *session, bool *is_exempt_out);
 /* Both, with the present address of the store. */
 int session_open_store(struct session *session, struct redis_store *store);
 void session_close(struct session *session);

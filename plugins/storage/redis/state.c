@@ -41,6 +41,11 @@ bool store_write_select(const struct redis_store *store, struct wire *wire)
     return true;
 }
 
+void store_write_no_evict(struct wire *wire)
+{
+    wire_command(wire, "CLIENT", "NO-EVICT", "ON", NULL);
+}
+
 void store_write_probe(const struct redis_store *store, struct wire *wire)
 {
     wire_command(wire, "ZADD", store->probe_key, "XX", "0", "", NULL);
@@ -164,6 +169,15 @@ bool store_needs_lookup(struct redis_store *store)
     return needs_lookup && !location_is_path(&store->endpoint.location);
 }
 
+static void note_refusal(struct redis_store *store, const struct fault *fault, bool is_batch)
+{
+    (void)pthread_mutex_lock(&store->lock);
+    store->refusal = *fault;
+    store->is_batch_refused |= is_batch;
+    note_fault(store, fault);
+    (void)pthread_mutex_unlock(&store->lock);
+}
+
 static int refuse(struct redis_store *store, const char *text, bool is_batch)
 {
     struct fault fault = fault_of_reply(text);
@@ -176,12 +190,17 @@ static int refuse(struct redis_store *store, const char *text, bool is_batch)
     /* A new connection can lead to the new primary, and it authenticates again. */
     if (fault.kind == FAULT_REPLICA || fault.kind == FAULT_ACCESS_DENIED)
         store->generation++;
-    (void)pthread_mutex_lock(&store->lock);
-    store->refusal = fault;
-    store->is_batch_refused |= is_batch;
-    note_fault(store, &fault);
-    (void)pthread_mutex_unlock(&store->lock);
+    note_refusal(store, &fault, is_batch);
     return DKV_EUNAVAIL;
+}
+
+void store_note_batch_dropped(struct redis_store *store)
+{
+    static const struct fault fault = {
+        FAULT_TRANSIENT, "it closes the connection during a write: allow CLIENT NO-EVICT, or raise "
+                         "maxmemory-clients, client-query-buffer-limit and proto-max-bulk-len"};
+
+    note_refusal(store, &fault, true);
 }
 
 int store_refused(struct redis_store *store, const char *text)

@@ -99,6 +99,7 @@ struct redis_store {
     struct apply_call *apply;
     char purge_cursor[24]; /* of the search for former prefixes */
     uint64_t uncertain; /* index of a batch of which nobody knows whether it took effect; 0: none */
+    unsigned dropped_tries; /* of the next batch, at which the server has closed the connection */
     bool is_full;
     bool has_info; /* the server allows INFO */
     bool has_had_aof;
@@ -127,6 +128,8 @@ void store_set_address(struct redis_store *store, const struct address *address)
 /* Write AUTH and SELECT; false: the command is not needed. */
 bool store_write_auth(const struct redis_store *store, struct wire *wire);
 bool store_write_select(const struct redis_store *store, struct wire *wire);
+/* Exempts the connection from maxmemory-clients.  A server may deny that, and Redis 6 lacks both. */
+void store_write_no_evict(struct wire *wire);
 /* Writes a command that changes nothing, but that the server refuses whenever it refuses writes. */
 void store_write_probe(const struct redis_store *store, struct wire *wire);
 struct moment store_moment(struct redis_store *store);
@@ -145,6 +148,8 @@ bool store_needs_lookup(struct redis_store *store);
 int store_refused(struct redis_store *store, const char *text);
 /* The same for a batch. */
 int store_refused_batch(struct redis_store *store, const char *text);
+/* The server answers, but has closed the connection at each of several tries of one batch. */
+void store_note_batch_dropped(struct redis_store *store);
 /* The server works as it should; is_writable: it has just taken a batch or a restore. */
 void store_accepted(struct redis_store *store, bool is_writable);
 void redis_explain(struct dkv_store *base, struct dkv_error *why_out);
