@@ -210,7 +210,7 @@ static void take_head(struct http_conn *conn, const uint8_t *data, size_t len, b
     ex->is_last = ex->head.close;
     if (ex->head.chunked || ex->head.content_length > 0)
         begin_body(conn, ex, more_is_here);
-    else if (more_is_here && conn->is_old && ex->head.method == HTTP_POST && !ex->head.has_length)
+    else if (more_is_here && http_head_lacks_length(&ex->head))
         http__conn_refuse(conn, 411, "length_required", "a body in HTTP/1.0 has a Content-Length");
     else
         http__conn_dispatch(conn, ex);

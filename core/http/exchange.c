@@ -198,6 +198,11 @@ void http_request_set_lengthy(struct http_request *req)
     exchange_of(req)->is_lengthy = true;
 }
 
+bool http_request_lacks_length(const struct http_request *req)
+{
+    return http_head_lacks_length(&exchange_of(req)->head);
+}
+
 struct dkv_slice http_request_field(const struct http_request *req, enum http_field field)
 {
     const struct exchange *ex = exchange_of(req);

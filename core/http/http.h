@@ -107,6 +107,8 @@ struct http_error {
 struct dkv_slice http_request_field(const struct http_request *req, enum http_field field);
 /* Any field by its name, whatever the case; the first if there are several. */
 struct dkv_slice http_request_header(const struct http_request *req, const char *name);
+/* Its body counts as empty, but the client may have meant one that ends with the connection. */
+bool http_request_lacks_length(const struct http_request *req);
 uint64_t http_request_age_us(const struct http_request *req); /* since it was handed over */
 /* From the end of its head until it was handed over. */
 uint64_t http_request_delay_us(const struct http_request *req);

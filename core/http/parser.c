@@ -361,14 +361,16 @@ static int check_old(struct http_head *head)
     head->close = head->close || !head->keep_alive;
     if (head->chunked)
         return malformed(head, "HTTP/1.0 has no chunks");
-    /* Its body would end with the connection, and what came of it could be half a value. */
-    if (head->method == HTTP_PUT && !head->has_length)
-        return refuse_head(&head->fault, 411, "length_required",
-                           "PUT in HTTP/1.0 has a Content-Length");
-    /* nginx passes on a POST without a body so.  Whatever follows it must not pass for a request. */
-    if (head->method == HTTP_POST && !head->has_length)
+    /* Whatever follows such a head may be meant as its body, and must not pass for a request. */
+    if (http_head_lacks_length(head))
         head->close = true;
     return DKV_OK;
+}
+
+bool http_head_lacks_length(const struct http_head *head)
+{
+    return head->minor == 0 && !head->has_length &&
+           (head->method == HTTP_PUT || head->method == HTTP_POST);
 }
 
 bool http_head_may_have_body(const struct http_head *head)

@@ -67,6 +67,8 @@ void http_head_init(struct http_head *head);
 int http_head_parse(struct http_head *head, const void *data, size_t len, size_t *used_out);
 /* Whether the method takes a body.  If not, the request may still be chunked, without data. */
 bool http_head_may_have_body(const struct http_head *head);
+/* A PUT or POST in HTTP/1.0 without Content-Length, as nginx passes on one that has no body. */
+bool http_head_lacks_length(const struct http_head *head);
 #define HTTP_NO_BODY_DETAIL "GET, HEAD and OPTIONS take no body"
 
 #define HTTP_FIRST_BYTES 9u /* as many as "OPTIONS /" has */

@@ -37,6 +37,8 @@ const struct problem problem_not_possible = {409, "not_possible", "The members d
                                              OUTCOME_NONE};
 const struct problem problem_majority = {409, "majority_at_risk", "Too few voters would be left",
                                          OUTCOME_NONE};
+const struct problem problem_length = {411, "length_required", "The length is missing",
+                                       OUTCOME_NONE};
 const struct problem problem_condition = {412, "condition_failed", "The condition does not hold",
                                           OUTCOME_NONE};
 const struct problem problem_too_long = {413, "value_too_long", "The value is too long",

@@ -22,7 +22,7 @@ extern const struct problem problem_bad_key, problem_bad_query, problem_bad_head
     problem_method, problem_condition, problem_no_leader, problem_timeout, problem_disk_full,
     problem_overload, problem_stopping, problem_storage, problem_not_supported, problem_too_long,
     problem_encoding, problem_right, problem_no_tokens, problem_bad_body, problem_upgrade,
-    problem_not_possible, problem_majority, problem_not_now, problem_behind;
+    problem_not_possible, problem_majority, problem_not_now, problem_behind, problem_length;
 extern const struct problem problem_unknown_field, problem_wrong_type, problem_bad_ttl,
     problem_bad_lease, problem_too_many_ops, problem_too_deep, problem_too_large,
     problem_future_revision, problem_no_lease, problem_locked, problem_partly_deleted;

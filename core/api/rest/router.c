@@ -339,6 +339,13 @@ static bool has_other_path(const struct http_request *request)
     return !slice_is(wanted, text);
 }
 
+/* An empty value is valid, so a body that comes after its head would be lost without an error. */
+static bool may_lose_value(const struct route *route, const struct http_request *request)
+{
+    return request->method == HTTP_PUT && route->body_values > 0 &&
+           http_request_lacks_length(request);
+}
+
 static void handle(struct api *api, struct http_request *request, bool may_catch_up)
 {
     struct call *call = call_new(api, request);
@@ -356,6 +363,11 @@ static void handle(struct api *api, struct http_request *request, bool may_catch
     }
     if (route == NULL) {
         refuse_path(call);
+        return;
+    }
+    if (may_lose_value(route, request)) {
+        reply_problem(call, &problem_length,
+                      "a value in HTTP/1.0 needs a Content-Length, even an empty one");
         return;
     }
     if (wants_idempotency(request) && (route->repeatable >> request->method & 1) == 0) {

@@ -107,6 +107,20 @@ def test_nginx_may_pass_on_a_post_without_a_length(node):
     equal(node.get("hits"), b"2")
 
 
+def test_nginx_may_pass_on_a_put_without_a_length(node):
+    node.ask_settled("POST", "/access/users", json.dumps({"name": "ann"}))
+    node.ask_settled("POST", "/access/roles", json.dumps({"name": "reader"}))
+    head = "PUT /access/users/ann/roles/reader HTTP/1.0\r\n\r\n"
+    equal(exchange(node, head, "a body")[0], [411])
+    equal(exchange(node, head)[0], [204])
+    equal(node.ask_settled("GET", "/access/users/ann").json()["roles"], ["reader"])
+    # A route that needs a body must not act without it, because it may be on its way.
+    for path in ("/access/tokens/t", "/access/tokens/t/limit", "/access/auth", "/access/users/ann/limit",
+                 "/access/users/ann/password", "/snapshot"):
+        status, = exchange(node, f"PUT {path} HTTP/1.0\r\n\r\n")[0]
+        assert 400 <= status < 500, (path, status)
+
+
 def test_a_ticket_repeats_an_acquisition_and_a_lease_shares_the_lock(node):
     def acquire(query, headers=()):
         return node.ask_settled("POST", "/lock/" + query, None, headers)

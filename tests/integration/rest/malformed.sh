@@ -73,7 +73,6 @@ bad "a GET with a body" "GET /kv/good HTTP/1.1\r\nHost;Content-Length: 5\r\n\r\n
 bad "a GET with chunks" "GET /kv/good HTTP/1.1\r\nHost;Transfer-Encoding: chunked\r\n\r\n$chunks"
 bad "a HEAD with chunks" "HEAD /kv/good HTTP/1.1\r\nHost;Transfer-Encoding: chunked\r\n\r\n$chunks"
 bad "HTTP/1.0 with chunks" "PUT /kv/bad HTTP/1.0\r\nHost;Transfer-Encoding: chunked\r\n\r\n$chunks"
-bad "HTTP/1.0 with a body that ends with the connection" "PUT /kv/bad HTTP/1.0\r\nHost;\r\nhello"
 
 # --- chunks ---
 

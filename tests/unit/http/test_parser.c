@@ -154,8 +154,8 @@ static void test_an_old_client_needs_no_host_and_may_stay(void **state)
     assert_accepted("DELETE / HTTP/1.0\r\n\r\n");
     assert_accepted("POST / HTTP/1.0\r\nConnection: keep-alive\r\n\r\n");
     assert_true(head.close);
-    /* A body without a length would be lost. */
-    assert_refused("PUT / HTTP/1.0\r\n\r\n", 411);
+    assert_accepted("PUT / HTTP/1.0\r\nConnection: keep-alive\r\n\r\n");
+    assert_true(head.close && http_head_lacks_length(&head));
     assert_refused("PUT / HTTP/1.0\r\n" HOST "Transfer-Encoding: chunked\r\n\r\n", 400);
 }
 
