@@ -157,6 +157,19 @@ const char *units_parse_duration(const char *text, uint64_t *us_out)
     return NULL;
 }
 
+const char *units_parse_ttl(const char *text, uint64_t *ms_out)
+{
+    uint64_t us = 0;
+    const char *wrong = units_parse_duration(text, &us);
+
+    if (wrong != NULL)
+        return wrong;
+    *ms_out = (us + 999) / 1000;
+    if (*ms_out < UNITS_TTL_MS_MIN)
+        return "is too short; the least is 100ms";
+    return *ms_out > UNITS_TTL_MS_MAX ? "is too long; the most is 9000000000s" : NULL;
+}
+
 const char *units_parse_int(const char *text, int64_t *value_out)
 {
     static const char SYNTAX[] = "is not a whole number";

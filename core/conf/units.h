@@ -11,9 +11,14 @@
 
 #define UNITS_TEXT_SIZE 32 /* enough for every formatted value */
 
+#define UNITS_TTL_MS_MIN UINT64_C(100)
+#define UNITS_TTL_MS_MAX UINT64_C(9000000000000)
+
 const char *units_parse_size(const char *text, uint64_t *bytes_out);
 /* Also takes Go's forms, such as 1h30m and 1.5s.  It rounds up, so that nothing becomes 0. */
 const char *units_parse_duration(const char *text, uint64_t *us_out);
+/* A duration within the limits of a TTL. */
+const char *units_parse_ttl(const char *text, uint64_t *ms_out);
 const char *units_parse_int(const char *text, int64_t *value_out);
 const char *units_parse_bool(const char *text, bool *value_out);
 

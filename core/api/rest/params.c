@@ -12,7 +12,7 @@
 #include "kv/lease.h"
 #include "kv/number.h"
 
-enum { TEXT_SIZE = 64, TTL_MS_MIN = 100, IDEMPOTENCY_KEY_BYTES_MAX = 255 };
+enum { TEXT_SIZE = 64, IDEMPOTENCY_KEY_BYTES_MAX = 255 };
 
 /* Gives "" for a text that is too long or has a NUL, so that each parser refuses it. */
 static const char *terminated(struct dkv_slice text, char room[TEXT_SIZE])
@@ -36,13 +36,10 @@ const char *params_parse_duration(struct dkv_slice text, uint64_t *ms_out)
 
 const char *params_parse_ttl(struct dkv_slice text, uint64_t *ms_out)
 {
-    const char *wrong = params_parse_duration(text, ms_out);
+    char room[TEXT_SIZE];
 
-    if (wrong != NULL)
-        return wrong;
-    if (*ms_out < TTL_MS_MIN)
-        return "is too short; the least is 100ms";
-    return *ms_out > KV_TTL_MS_MAX ? "is too long; the most is 9000000000s" : NULL;
+    _Static_assert(UNITS_TTL_MS_MAX == KV_TTL_MS_MAX, "a lease takes every TTL");
+    return units_parse_ttl(terminated(text, room), ms_out);
 }
 
 const char *params_parse_lease(struct dkv_slice text, uint64_t *lease_out)
