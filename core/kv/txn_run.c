@@ -270,13 +270,22 @@ static int run_put(struct kv_txn_run *run, const struct kv_txn_op *op)
     return DKV_OK;
 }
 
+static bool add_attaches(const struct kv_txn_run *run, const struct kv_txn_op *op,
+                         const struct kv_write *write)
+{
+    bool takes_permanent = (run->txn->flags & KV_TXN_ADDS_ATTACH) != 0;
+
+    return op->lease != 0 && (!write->exists || (takes_permanent && write->record.lease == 0));
+}
+
 static int run_add(struct kv_txn_run *run, const struct kv_txn_op *op)
 {
     struct kv_write *write = NULL;
     int status = write_of(run, op, &write);
+    bool attaches = status == DKV_OK && add_attaches(run, op, write);
     int64_t number, sum;
 
-    if (status == DKV_OK && !write->exists && op->lease != 0)
+    if (attaches)
         status = check_lease(run, op->lease);
     if (status != DKV_OK)
         return status;
@@ -285,6 +294,8 @@ static int run_add(struct kv_txn_run *run, const struct kv_txn_op *op)
     if (!kv_addition_apply(&op->addition, number, &sum))
         return run__refuse(run, KV_OUTCOME_OUT_OF_BOUNDS);
     store(run, op, write);
+    if (attaches)
+        write->record.lease = op->lease;
     write->record.value =
         kv_number_format(kv_arena_alloc(&run->effects->sums, KV_NUMBER_TEXT_SIZE), sum);
     run->last_sum = run->op_result.sum = sum;

@@ -2,7 +2,8 @@
  * tests fill in with a fake.
  *
  * One backend for each thread that serves clients; all calls and completions happen on that thread.
- * Requests are caller-owned, completions come exactly once and never before the call returns. */
+ * Requests are caller-owned, completions come exactly once and never before the call returns,
+ * except that of a local barrier. */
 #ifndef SERVICE_BACKEND_H
 #define SERVICE_BACKEND_H
 

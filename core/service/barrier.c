@@ -23,7 +23,7 @@ static void ask_barrier(struct service_op *op, void (*done)(struct request *requ
 {
     op->barrier.head = (struct request){.kind = REQUEST_BARRIER, .done = done};
     op->barrier.wait_max_us = wait_max_us;
-    op->barrier.ignores_fence = op->barrier.is_only_slow = false;
+    op->barrier.ignores_fence = op->barrier.is_only_slow = op->barrier.is_local = false;
     service__ask(op->service, &op->barrier.head);
 }
 
@@ -98,6 +98,14 @@ void service_barrier(struct service_op *op, service_done_fn *done)
 {
     service__begin(op, done);
     ask_barrier(op, on_barrier, 0);
+}
+
+void service_read_clock(struct service_op *op, service_done_fn *done)
+{
+    service__begin(op, done);
+    op->barrier.head = (struct request){.kind = REQUEST_BARRIER, .done = on_barrier};
+    op->barrier.is_local = true;
+    service__ask(op->service, &op->barrier.head);
 }
 
 static void on_tried_barrier(struct request *request)

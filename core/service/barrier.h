@@ -24,6 +24,9 @@ void service_barrier(struct service_op *op, service_done_fn *done);
 /* The same if a leader answers within a second.  Otherwise it ends as a stale read would. */
 void service_try_barrier(struct service_op *op, service_done_fn *done);
 
+/* Sets the clock in op->barrier as this node has it now, and asks no other node. */
+void service_read_clock(struct service_op *op, service_done_fn *done);
+
 /* Whether a linearizable read is possible, for health checks.  It has a short timeout, and fails at
  * once with SERVICE_ELEADERLESS if no leader is known.  When many probes wait, a further one gets
  * the newest result, or SERVICE_EPROBES if that is too old. */

@@ -14,7 +14,7 @@
 
 /* DKV_OK: op->record is valid until done() returns.  done() then runs inside the storage's call,
  * which saves a copy of the value, so it cannot start another operation on this op, except
- * service_read_expiry.  DKV_ENOENT: there is no such key. */
+ * those of expiry.h.  DKV_ENOENT: there is no such key. */
 void service_get(struct service_op *op, struct dkv_slice key, enum service_consistency consistency,
                  service_done_fn *done);
 

@@ -87,6 +87,8 @@ touches() {
         with_usage counted_load --key-size 15 && puts=$measured &&
         with_usage counted_load --post touch=1 || return 1
     against_puts "touches of $keys sessions by 64 callers" 'ratio >= 1' "$measured" "$puts"
+    with_usage counted_load --post 'touch=1&get=1' || return 1
+    against_puts "reads with a touch of $keys sessions by 64 callers" 'ratio >= 1' "$measured" "$puts"
 }
 
 figure_touches() {

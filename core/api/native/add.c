@@ -3,7 +3,54 @@
 
 #include "api/rest/params.h"
 #include "api/rest/reply.h"
+#include "service/expiry.h"
+#include "service/keys.h"
 #include "service/txn/key_write.h"
+
+/* --- the answer --- */
+
+static void reply_result(struct call *call)
+{
+    const struct kv_result *result = service_write_result(&call->op);
+    char text[KV_NUMBER_TEXT_SIZE];
+
+    if (kv_result_outcome(result) == KV_OUTCOME_OUT_OF_BOUNDS)
+        reply_status(call, SERVICE_EOUT_OF_BOUNDS);
+    else
+        reply_value(call, result->revision, kv_number_format(text, result->number));
+}
+
+static void expiry_fini(void *state)
+{
+    service_expiry_fini(state);
+}
+
+static void expiry_done(struct service_op *op, int status)
+{
+    struct call *call = call_of(op);
+    const struct service_expiry *expiry = call->state;
+
+    dkv_assert(status == DKV_OK);
+    call->has_expiry = expiry->found.has_expiry;
+    call->expires_in_ms = expiry->found.left_ms;
+    if (call->lease == 0)
+        call->lease = expiry->found.record.lease;
+    reply_result(call);
+}
+
+void route_add_reply(struct call *call)
+{
+    const struct kv_result *result = service_write_result(&call->op);
+
+    if (kv_result_outcome(result) == KV_OUTCOME_CREATED && call->lease == 0)
+        reply_result(call);
+    else
+        service_read_expiry_after(&call->op,
+                                  call_new_state(call, sizeof(struct service_expiry), expiry_fini),
+                                  call_key(call), result->revision, expiry_done);
+}
+
+/* --- the request --- */
 
 static bool take_addition(struct call *call, struct kv_addition *addition_out)
 {

@@ -176,24 +176,17 @@ static bool take_conditions(struct call *call, struct kv_command *command)
     return true;
 }
 
-static void reply_sum(struct call *call, const struct kv_result *result)
-{
-    char text[KV_NUMBER_TEXT_SIZE];
-
-    reply_value(call, result->revision, kv_number_format(text, result->number));
-}
-
 static void write_done(struct service_op *op, int status)
 {
     struct call *call = call_of(op);
     const struct kv_result *result = service_write_result(op);
 
-    if (!call_succeeded(call, status))
-        return;
-    if (kv_result_has_number(result)) {
-        reply_sum(call, result);
+    if (status == SERVICE_EOUT_OF_BOUNDS || (status == DKV_OK && kv_result_has_number(result))) {
+        route_add_reply(call);
         return;
     }
+    if (!call_succeeded(call, status))
+        return;
     if (kv_result_outcome(result) == KV_OUTCOME_REQUIRE) {
         reply_problem(call, &problem_not_found,
                       "there is no such key, so it has no lease to keep; it may have expired");

@@ -1,5 +1,5 @@
-/* GET /kv/?prefix=&from=&to=&reverse=1&separator=&limit=&after=&keys=1&leases=1&revision=: a page of
- * keys in byte order, or in its reverse.
+/* GET /kv/?prefix=&from=&to=&reverse=1&separator=&limit=&after=&keys=1&leases=1&ttls=1&revision=: a
+ * page of keys in byte order, or in its reverse.
  *
  * A page ends after `limit` items or about a mebibyte of values, whichever comes first, and then
  * says where the next one begins.  Keys and values that are not UTF-8 come as key_b64 and
@@ -19,6 +19,7 @@
 #include "api/rest/reply.h"
 #include "api/rest/routes.h"
 #include "service/auth/rights.h"
+#include "service/expiry.h"
 #include "service/keys.h"
 
 enum { PAGE_ITEMS = 1000, PAGE_JSON_BYTES = 2 << 20, SEARCH_KEYS = 50000, SEARCH_US = 100000 };
@@ -26,7 +27,8 @@ enum { PAGE_ITEMS = 1000, PAGE_JSON_BYTES = 2 << 20, SEARCH_KEYS = 50000, SEARCH
 struct list_state {
     struct service_list page;
     struct buf items, prefixes; /* the members of JSON arrays */
-    bool shows_leases;
+    bool shows_leases, shows_ttls;
+    struct service_ttls ttls; /* Each has the offset of the end of its item. */
 
     struct buf contains; /* in lower case */
     uint64_t matches_left, search_deadline_us;
@@ -37,6 +39,7 @@ static void state_fini(void *state)
     struct list_state *s = state;
 
     service_list_fini(&s->page);
+    service_ttls_fini(&s->ttls);
     buf_fini(&s->items);
     buf_fini(&s->prefixes);
     buf_fini(&s->contains);
@@ -60,6 +63,8 @@ static void add_item(struct service_list *page, struct dkv_slice key,
     buf_addf(&s->items, ",\"revision\":%" PRIu64, record->revision);
     if (s->shows_leases && record->lease != 0)
         buf_addf(&s->items, ",\"lease\":\"%s\"", params_format_lease(record->lease, lease));
+    if (s->shows_ttls)
+        service_ttls_add(&s->ttls, key, record, s->items.len);
     buf_add_u8(&s->items, '}');
     /* Escapes make a value up to six times as long, and a page is encoded in one step. */
     page->is_full = s->items.len >= PAGE_JSON_BYTES;
@@ -139,6 +144,42 @@ static void list_done(struct service_op *op, int status)
     reply_with(call, 200, &fields, body->data, body->len);
 }
 
+static void insert_ttls(struct list_state *s)
+{
+    struct buf items = {0};
+    size_t copied = 0;
+
+    for (size_t i = 0; i < s->ttls.items.count; i++) {
+        const struct service_ttl *ttl = &s->ttls.items.at[i];
+
+        buf_add(&items, s->items.data + copied, ttl->place - copied);
+        copied = ttl->place;
+        if (ttl->ttl_ms != 0)
+            buf_addf(&items, ",\"ttl_ms\":%" PRIu64 ",\"remaining_ms\":%" PRIu64, ttl->ttl_ms,
+                     ttl->left_ms);
+    }
+    buf_add(&items, s->items.data + copied, s->items.len - copied);
+    buf_fini(&s->items);
+    s->items = items;
+}
+
+static void ttls_done(struct service_op *op, int status)
+{
+    if (status == DKV_OK)
+        insert_ttls(call_of(op)->state);
+    list_done(op, status);
+}
+
+static void page_done(struct service_op *op, int status)
+{
+    struct list_state *s = call_of(op)->state;
+
+    if (status == DKV_OK && s->ttls.items.count > 0)
+        service_read_ttls(op, &s->ttls, s->page.revision, ttls_done);
+    else
+        list_done(op, status);
+}
+
 static bool take_separator(struct call *call, struct list_state *s)
 {
     struct buf *separator = &s->page.separator;
@@ -186,6 +227,16 @@ static bool take_leases(struct call *call, struct list_state *s)
     return false;
 }
 
+static bool take_ttls(struct call *call, struct list_state *s)
+{
+    if (!params_take_switch(call, "ttls", &s->shows_ttls))
+        return false;
+    if (!s->shows_ttls || !s->page.keys_only)
+        return true;
+    reply_problem(call, &problem_bad_query, "ttls=1 does not go with keys=1");
+    return false;
+}
+
 bool list_take_range(struct call *call, const struct buf *prefix, struct service_bounds *bounds,
                      bool keys_only)
 {
@@ -221,14 +272,14 @@ static void read_page(struct call *call)
     struct list_state *s = call->state;
 
     s->page.revision = call->moment.revision;
-    service_list(&call->op, &s->page, call->moment.consistency, list_done);
+    service_list(&call->op, &s->page, call->moment.consistency, page_done);
 }
 
 void route_list(struct call *call, struct dkv_slice rest)
 {
     static const char *const parameters[] = {
         "prefix", "after", "after_b64", "limit", "keys", "consistency", "revision", "separator",
-        "leases", "time",  "contains",  "from",  "to",   "reverse",     NULL};
+        "leases", "time",  "contains",  "from",  "to",   "reverse",     "ttls",     NULL};
     struct list_state *s;
 
     (void)rest;
@@ -246,7 +297,7 @@ void route_list(struct call *call, struct dkv_slice rest)
         params_take_switch(call, "reverse", &s->page.is_reverse) &&
         params_take_bounds(call, &s->page.prefix, &s->page.after) &&
         params_take_limit(call, PAGE_ITEMS, &s->page.limit) && take_separator(call, s) &&
-        take_contains(call, s) && take_leases(call, s) &&
+        take_contains(call, s) && take_leases(call, s) && take_ttls(call, s) &&
         list_take_range(call, &s->page.prefix, &s->page.bounds, s->page.keys_only))
         moment_take(call, read_page);
 }

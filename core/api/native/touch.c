@@ -1,6 +1,7 @@
-/* POST /kv/{key}?touch=1, and the header Dkv-Expires-In of a GET. */
+/* POST /kv/{key}?touch=1, and the header Dkv-Expires-In. */
 #include "api/native/touch.h"
 
+#include "api/rest/params.h"
 #include "api/rest/reply.h"
 #include "api/rest/routes.h"
 #include "service/expiry.h"
@@ -8,6 +9,13 @@
 
 static const struct problem problem_permanent = {409, "no_lease", "The key has no lease",
                                                  OUTCOME_NONE};
+
+static void reply_found(struct call *call, int status, const struct service_timed_record *found)
+{
+    call->has_expiry = status == DKV_OK && found->has_expiry;
+    call->expires_in_ms = found->left_ms;
+    route_key_reply(call, status, &found->record);
+}
 
 /* --- touch --- */
 
@@ -19,12 +27,15 @@ static void touch_fini(void *state)
 static void touch_done(struct service_op *op, int status)
 {
     struct call *call = call_of(op);
+    const struct service_touch *touch = call->state;
 
-    if (status == DKV_ENOENT)
+    if (status == DKV_OK && touch->wants_value)
+        reply_found(call, status, &touch->found);
+    else if (status == DKV_ENOENT)
         reply_problem(call, &problem_not_found, "there is no such key; it may have expired");
     else if (status == SERVICE_ENO_LEASE)
         reply_problem(call, &problem_permanent,
-                      "the key never expires, so there is nothing to renew; write it with ttl");
+                      "the key never expires, so there is nothing to renew; give the touch a ttl");
     else if (status == SERVICE_ELOCKED)
         reply_problem(call, &problem_locked,
                       "the key is a lock, which its holder renews with POST /leases/ID/renew");
@@ -37,7 +48,7 @@ static void touch_done(struct service_op *op, int status)
 
 static bool check_request(struct call *call)
 {
-    static const char *const names[] = {"touch", NULL};
+    static const char *const names[] = {"touch", "ttl", "get", NULL};
 
     if (!call_check_query(call, names) ||
         !call_check_no_condition(call, "a touch takes neither If-Match nor If-None-Match"))
@@ -60,7 +71,9 @@ void route_touch(struct call *call)
         return;
     touch = call_new_state(call, sizeof(*touch), touch_fini);
     touch->key = call_key(call);
-    service_touch(&call->op, touch, touch_done);
+    if (params_take_ttl(call, &touch->ttl_ms) &&
+        params_take_switch(call, "get", &touch->wants_value))
+        service_touch(&call->op, touch, touch_done);
 }
 
 /* --- the time that is left --- */
@@ -75,9 +88,7 @@ static void expiry_done(struct service_op *op, int status)
     struct call *call = call_of(op);
     const struct service_expiry *expiry = call->state;
 
-    call->has_expiry = status == DKV_OK && expiry->is_known;
-    call->expires_in_ms = expiry->left_ms;
-    route_key_reply(call, status, &expiry->record);
+    reply_found(call, status, &expiry->found);
 }
 
 void route_key_reply_with_expiry(struct call *call)

@@ -55,6 +55,8 @@ struct service_key_write;
 void route_key_write(struct call *call, struct service_key_write *write);
 /* POST /kv/{key}?add=, once the key is taken. */
 void route_add(struct call *call);
+/* Answers an add that has its sum, or was out of bounds. */
+void route_add_reply(struct call *call);
 
 void route_key(struct call *call, struct dkv_slice rest);  /* /kv/{key} */
 void route_list(struct call *call, struct dkv_slice rest); /* /kv/ */

@@ -33,6 +33,11 @@ static bool may_precede_restore(struct replica *r, const struct request_barrier 
     return barrier->index < c->base_index;
 }
 
+static void tell_time(const struct replica *r, struct request_barrier *barrier)
+{
+    barrier->clock_ms = lease__clock_ms(r);
+}
+
 /* A follower may learn of a fence only from the entries that the barrier waits for. */
 static void pass(struct replica *r, struct request_barrier *barrier)
 {
@@ -47,7 +52,7 @@ static void pass(struct replica *r, struct request_barrier *barrier)
         return;
     }
     barrier->revision = r->state.base + r->state.index;
-    barrier->clock_ms = lease__clock_ms(r);
+    tell_time(r, barrier);
     if (barrier->wants_ages)
         barrier->ages = lease__renewal_ages(r, kv_timer_of_lease(barrier->lease));
     complete(barrier, is_fenced_off(r, barrier) ? REQUEST_EFENCED : DKV_OK);
@@ -65,6 +70,11 @@ void replica__ask_barrier(struct replica *r, struct request_barrier *barrier)
 {
     uint64_t wait_us = r->config.limits.request_timeout_us;
 
+    if (barrier->is_local) {
+        tell_time(r, barrier);
+        request_answer(&barrier->head, DKV_OK);
+        return;
+    }
     if (barrier->wait_max_us != 0 && barrier->wait_max_us < wait_us)
         wait_us = barrier->wait_max_us;
     barrier->head.deadline_us = r->now_us + wait_us;

@@ -13,7 +13,7 @@ struct service_key_write {
     /* A put has at most one of these.  With a ttl_ms the key gets a lease of its own. */
     uint64_t lease, ttl_ms;
     bool keeps_lease; /* An absent key then gives KV_OUTCOME_REQUIRE. */
-    /* Unless it is NULL, a put without a value is this add.  Only a new key then gets the lease. */
+    /* Unless it is NULL, a put without a value is this add.  A key on a lease then keeps it. */
     const struct kv_addition *addition;
     struct dkv_slice idempotency_key; /* as in service_txn */
 };

@@ -108,10 +108,21 @@ static void on_applied(struct service_op *op, int status)
         show_result(op, DKV_OK);
 }
 
+static void propose_txn(struct service_txn *t);
+
 static void on_written(struct service_op *op, int status)
 {
     struct service_txn *t = op->compound;
 
+    /* Counters must keep working during an upgrade, and their next add after it attaches them. */
+    if (status == DKV_ENOTSUP && (t->txn.flags & KV_TXN_ADDS_ATTACH) != 0) {
+        t->txn.flags &= ~KV_TXN_ADDS_ATTACH;
+        status = txn__authorize(t);
+        if (status == DKV_OK) {
+            propose_txn(t);
+            return;
+        }
+    }
     if (status == DKV_OK) {
         t->result = op->write.result;
         status = status_of(&t->result);
@@ -147,9 +158,30 @@ static struct service_cost cost_of(const struct service_txn *t)
                                    : limits__cost_of_txn(&t->txn, t->is_unlock);
 }
 
-static void begin_write(struct service_txn *t)
+static void propose_txn(struct service_txn *t)
 {
     struct blob *command = NULL;
+    int status;
+
+    /* The name lives only until the tokens change. */
+    t->txn.caller = service_caller_name(t->op);
+    status = kv_txn_encode(&t->txn, &command);
+    t->txn.caller = (struct dkv_slice){NULL, 0};
+    dkv_assert(status != DKV_EINVAL);
+    if (status == DKV_OK)
+        propose(t->op, command, cost_of(t), on_written);
+    else
+        finish(t, status == DKV_ETOOBIG ? SERVICE_ETXN_TOO_LARGE : status);
+}
+
+static int is_add_with_lease(void *ctx, const struct kv_txn_op *op)
+{
+    (void)ctx;
+    return op->kind == KV_TXN_ADD && op->lease != 0;
+}
+
+static void begin_write(struct service_txn *t)
+{
     int status = prepare_to_read(t);
 
     t->txn.flags &= KV_TXN_PLAIN;
@@ -157,16 +189,13 @@ static void begin_write(struct service_txn *t)
         t->txn.flags |= KV_TXN_ADMIN;
     if (lease_share_overrides_owner(t->share))
         t->txn.flags |= KV_TXN_ADMIN;
+    if (kv_txn_walk(&t->txn, &(struct kv_txn_walker){.op = is_add_with_lease}) != 0)
+        t->txn.flags |= KV_TXN_ADDS_ATTACH;
     if (status == DKV_OK && t->idempotency_key.len > 0)
         status = txn__add_receipt(t);
-    /* The name lives only until the tokens change. */
-    t->txn.caller = service_caller_name(t->op);
-    if (status == DKV_OK)
-        status = kv_txn_encode(&t->txn, &command);
-    t->txn.caller = (struct dkv_slice){NULL, 0};
     dkv_assert(status != DKV_EINVAL);
     if (status == DKV_OK)
-        propose(t->op, command, cost_of(t), on_written);
+        propose_txn(t);
     else
         finish(t, status == DKV_ETOOBIG ? SERVICE_ETXN_TOO_LARGE : status);
 }

@@ -180,7 +180,7 @@ def test_query_parameters_are_those_that_the_handlers_name(api):
         assert " takes " in detail, (method, template, detail)
         named = set(detail.split(" takes ")[1].split(", ")) - {"no parameter"}
         # A count and a touch have their own parameters, and a single check has no use for those of all checks.
-        ignored = {"verbose", "exclude"} if "{check}" in template else {"count", "undo", "touch"}
+        ignored = {"verbose", "exclude"} if "{check}" in template else {"count", "undo", "touch", "get"}
         equal((method, template, api.parameters(template, method, "query") - ignored),
               (method, template, named - ignored))
 
@@ -218,6 +218,8 @@ def test_counters_sessions_and_ranges(api):
         api.ask(409, "POST", "/kv/n?add=9&max=5", None, {"Idempotency-Key": "refused"})
     api.ask(412, "POST", "/kv/n?add=1", None, {"If-Match": '"1"'})
     api.ask(204, "POST", "/kv/n?touch=1")
+    api.ask(200, "POST", "/kv/n?touch=1&get=1&ttl=2h")
+    assert "remaining_ms" in api.ask(200, "GET", "/kv/?prefix=n&ttls=1").json()["items"][0]
     api.ask(404, "POST", "/kv/absent?touch=1")
     etag = api.ask(204, "PUT", "/kv/n?lease=keep", b"3").headers["ETag"]
     api.ask(404, "PUT", "/kv/absent?lease=keep", b"3")

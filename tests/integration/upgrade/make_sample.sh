@@ -80,6 +80,8 @@ write_version_8() {
 # write_version_9 PREFIX
 write_version_9() {
     [ "$minor" -ge 12 ] || return 0
+    must 2 PUT "/kv/$1/window" -d 0
+    must 2 POST "/kv/$1/window?add=1&ttl=36500d"
 }
 
 # Restores a new backup, which drops the key that is written after it.

@@ -23,14 +23,37 @@ static void an_add_answers_its_sum(void **state)
     assert_value(c, "a", "v");
 }
 
-static void only_the_add_that_creates_a_key_names_a_lease(void **state)
+static void an_add_tells_the_time_that_is_left(void **state)
 {
     struct client *c = *state;
 
     assert_int_equal(send_to(c, "POST /kv/n?add=1&ttl=1h", NULL), 200);
     assert_has(c, "Dkv-Lease: ");
-    assert_int_equal(send_to(c, "POST /kv/n?add=1&ttl=1h", NULL), 200);
+    assert_int_equal(send_to(c, "POST /kv/n?add=1&ttl=1s", NULL), 200);
+    assert_true(answer_has(c, "Dkv-Expires-In: 3599") || answer_has(c, "Dkv-Expires-In: 3600"));
+    assert_int_equal(send_to(c, "POST /kv/n?add=1&max=2", NULL), 409);
+    assert_true(answer_has(c, "Dkv-Expires-In: 3599") || answer_has(c, "Dkv-Expires-In: 3600"));
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(send_to(c, "POST /kv/permanent?add=1", NULL), 200);
+        assert_false(answer_has(c, "Dkv-Expires-In"));
+    }
+}
+
+static void an_add_gives_its_ttl_to_a_key_without_a_lease(void **state)
+{
+    struct client *c = *state;
+
+    assert_int_equal(send_to(c, "PUT /kv/n", "5"), 201);
+    assert_int_equal(send_to(c, "POST /kv/n?add=1&max=5&ttl=1h", NULL), 409);
     assert_false(answer_has(c, "Dkv-Lease"));
+    assert_int_equal(send_to(c, "POST /kv/n?add=1&ttl=1h", NULL), 200);
+    assert_has(c, "Dkv-Expires-In: ");
+    (void)send_to(c, TXN,
+                  "{'then':[{'put':{'key':'n','value':'0'}},{'add':{'key':'n','by':1,'ttl':'1h'}},"
+                  "{'get':{'key':'n'}}]}");
+    assert_has(c, "'value':'1','lease':'");
+    assert_int_equal(send_to(c, "GET /kv/n", NULL), 200);
+    assert_has(c, "Dkv-Expires-In: ");
 }
 
 static const struct {
@@ -167,7 +190,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH_CLIENT(an_add_answers_its_sum),
-        WITH_CLIENT(only_the_add_that_creates_a_key_names_a_lease),
+        WITH_CLIENT(an_add_tells_the_time_that_is_left),
+        WITH_CLIENT(an_add_gives_its_ttl_to_a_key_without_a_lease),
         WITH_CLIENT(a_mistake_is_named_and_makes_no_entry),
         WITH_CLIENT(each_add_of_a_transaction_has_its_result),
         WITH_CLIENT(a_refusal_names_its_member),
