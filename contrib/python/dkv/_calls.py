@@ -6,7 +6,7 @@ from typing import Any, Iterable
 from ._base_client import BaseClient
 from ._data import Item, Seconds, bounds, duration, path_of, to_bytes, whole
 from ._errors import Error
-from ._request import Kind, Reply, Request
+from ._request import Kind, Reply, Request, expires_in_of
 from ._retry import call, find
 from ._txn import Condition, Operation, TxnResult, request_of, result_of
 
@@ -20,13 +20,20 @@ def precondition(revision: int | None) -> dict[str, str]:
 def item_of(key: str, reply: Reply | None) -> Item | None:
     if not reply:
         return None
-    return Item(key, reply.response.body, reply.revision(), reply.response.header(b"dkv-lease") or None)
+    return Item(key, reply.response.body, reply.revision(), reply.response.header(b"dkv-lease") or None,
+                expires_in_of(reply.response))
 
 
-async def get(self: BaseClient, key: str, *, revision: int | None = None,
+async def get(self: BaseClient, key: str, *, revision: int | None = None, touch: bool = False,
               timeout: Seconds | None = None) -> Item | None:
-    """Reads a key, now or at an earlier revision. Returns None if it does not exist."""
-    request = Request(Kind.READ, "GET", path_of("/kv/", key), {"revision": revision})
+    """Reads a key, now or at an earlier revision. Returns None if it does not exist.
+
+    With `touch=True` the same request restarts the key's TTL, and can fail as `touch` does.
+    """
+    if touch and revision is not None:
+        raise ValueError("touch and revision exclude each other, because only the present key can be renewed")
+    method, query = ("POST", {"touch": 1, "get": 1}) if touch else ("GET", {"revision": revision})
+    request = Request(Kind.READ, method, path_of("/kv/", key), query)
     return item_of(key, await find(self._transport, request, await self._transport.deadline(timeout)))
 
 
@@ -45,7 +52,7 @@ async def add(self: BaseClient, key: str, n: int = 1, *, min: int | None = None,
               ttl: Seconds | None = None, if_revision: int | None = None, timeout: Seconds | None = None) -> int:
     """Adds to the number in a key, and returns the result. Beyond `min` or `max` it raises OutOfBounds instead.
 
-    A missing key counts as 0, and only such a one gets the `ttl`.
+    A missing key counts as 0. The `ttl` applies unless the key has a lease, which the add does not renew.
     """
     query = {"add": whole(n, "n"), "ttl": duration(ttl, "ttl"), **bounds(min, max)}
     request = Request(Kind.WRITE, "POST", path_of("/kv/", key), query, headers=precondition(if_revision))
@@ -56,9 +63,13 @@ async def add(self: BaseClient, key: str, n: int = 1, *, min: int | None = None,
         raise reply.unexpected("does not answer with a number") from None
 
 
-async def touch(self: BaseClient, key: str, *, timeout: Seconds | None = None) -> bool:
-    """Restarts the TTL of a key, and returns whether the key exists. One without a TTL raises the code no_lease."""
-    request = Request(Kind.READ, "POST", path_of("/kv/", key), {"touch": 1})
+async def touch(self: BaseClient, key: str, *, ttl: Seconds | None = None, timeout: Seconds | None = None) -> bool:
+    """Restarts the TTL of a key, and returns whether the key exists.
+
+    With `ttl` the key gets that TTL. Otherwise a permanent key raises the code no_lease.
+    """
+    kind = Kind.READ if ttl is None else Kind.IDEMPOTENT
+    request = Request(kind, "POST", path_of("/kv/", key), {"touch": 1, "ttl": duration(ttl, "ttl")})
     return await find(self._transport, request, await self._transport.deadline(timeout)) is not None
 
 

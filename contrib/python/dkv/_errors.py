@@ -1,4 +1,5 @@
 """The errors of the package."""
+from __future__ import annotations
 
 
 class Error(Exception):
@@ -32,7 +33,12 @@ class ConditionFailed(Error):
 
 
 class OutOfBounds(Error):
-    """The result of an add would pass `min`, `max`, or the range of 64 bits."""
+    """The result of an add would pass `min`, `max`, or the range of 64 bits.
+
+    `expires_in` has the seconds that were left to the counter. It is None for a permanent one, and in a transaction.
+    """
+
+    expires_in: float | None = None
 
 
 class Locked(Error):

@@ -74,6 +74,11 @@ class Request:
         return f"{self.path}?{query}" if query else self.path
 
 
+def expires_in_of(response: Response) -> float | None:
+    milliseconds = response.header(b"dkv-expires-in")
+    return int(milliseconds) / 1000 if milliseconds.isdecimal() else None
+
+
 @dataclass
 class Reply:
     node: Node
@@ -101,9 +106,11 @@ class Reply:
 class Failure(Exception):
     """One attempt has failed. Without a response, its status is 0."""
 
-    def __init__(self, detail: str, is_uncertain: bool, status: int = 0, code: str = "", pause: float = 0) -> None:
+    def __init__(self, detail: str, is_uncertain: bool, status: int = 0, code: str = "", pause: float = 0,
+                 expires_in: float | None = None) -> None:
         super().__init__(detail)
         self.is_uncertain, self.status, self.code, self.pause = is_uncertain, status, code, pause
+        self.expires_in = expires_in
 
     @property
     def is_rate_limit(self) -> bool:
@@ -116,7 +123,8 @@ def failure_of(response: Response) -> Failure:
     pause = int(retry_after) if status == 429 and retry_after.isdecimal() else 0
     try:
         problem = json.loads(response.body)
-        return Failure(problem["detail"], problem.get("outcome") == "unknown", status, str(problem["code"]), pause)
+        return Failure(problem["detail"], problem.get("outcome") == "unknown", status, str(problem["code"]), pause,
+                       expires_in_of(response))
     except (ValueError, KeyError, TypeError):
         # A proxy has answered, and may have passed the request on.
         return Failure(f"HTTP status {status}", status >= 500, status, "", pause)

@@ -78,6 +78,24 @@ def test_a_session_is_touched_and_keeps_its_lease_until_it_expires():
         equal([next(changes).events[0].expired for _ in range(3)], [False, False, True])
 
 
+def test_a_ttl_is_set_renewed_by_a_read_and_told():
+    revision = client.put("told", "0")
+    equal(client.get("told").expires_in, None)
+    equal((client.touch("told", ttl=datetime.timedelta(hours=1)), client.touch("absent", ttl=1)), (True, False))
+    item = client.get("told", touch=True)
+    equal((item.value, item.expires_in, item, client.get("absent", touch=True)), (b"0", 3600, client.get("told"), None))
+    assert 1800 < client.get("told").expires_in <= 4500
+    for key, is_timed in ("told", True), ("absent", False):
+        try:
+            client.add(key, max=0)
+        except dkv.OutOfBounds as error:
+            assert 1800 < error.expires_in <= 4500 if is_timed else error.expires_in is None
+        else:
+            raise AssertionError("the add has passed its bound")
+    with raises(ValueError, "exclude each other"):
+        client.get("told", touch=True, revision=revision)
+
+
 def test_ranges_agree_with_a_sorted_list():
     rng, keys = random.Random(1), [f"r/{number:04}" for number in range(2100)] + ["r/\udcff"]
     fill(keys)
