@@ -25,7 +25,8 @@ const struct command commands[] = {
      .flags = FLAGS(FLAG_STALE, FLAG_REVISION, FLAG_TIME),
      .summary = "Print the value of a key",
      .details = "A pipe or a file gets the exact bytes. On a terminal, control characters are "
-                "escaped. -o json adds the revision.",
+                "escaped. -o json adds the revision, and for a key that expires its lease and "
+                "expires_in_ms.",
      .example = "dkvctl get config/logo > new.png && mv new.png logo.png"},
     {.name = "put", .operands = "KEY [VALUE]", .run = run_put,
      .flags = FLAGS(FLAG_IF_REVISION, FLAG_IF_ABSENT, FLAG_PUT_TTL, FLAG_LEASE),
@@ -41,10 +42,11 @@ const struct command commands[] = {
                 "bound or 64 bits, or the value is no number, nothing changes, and the exit code "
                 "is 4.",
      .example = "dkvctl add --min 0 stock/42 -1"},
-    {.name = "touch", .operands = "KEY", .run = run_touch,
-     .summary = "Start the TTL of a key again",
-     .details = "It renews the key's lease, and makes no revision. The exit code is 3 if the key "
-                "does not exist, and 4 if it has no lease or is a lock.",
+    {.name = "touch", .operands = "KEY", .run = run_touch, .flags = FLAGS(FLAG_TOUCH_TTL),
+     .summary = "Start the TTL of a key again, or set it",
+     .details = "It renews the key's lease, and only a new TTL makes a revision. The exit code is 3 "
+                "if the key does not exist, and 4 if it is a lock, or has no lease and gets no "
+                "--ttl.",
      .example = "dkvctl touch sessions/abc"},
     {.name = "del", .operands = "[KEY]", .run = run_del,
      .flags = FLAGS(FLAG_PREFIX, FLAG_FROM, FLAG_TO, FLAG_ALL, FLAG_IF_REVISION),
@@ -82,7 +84,7 @@ const struct command commands[] = {
                 "key with its exact bytes, unless its name begins with a dot. A later input wins. "
                 "It shows the changes and asks. Then it writes them as one revision, or says that "
                 "it takes several, and prints the command that undoes them. The exit code is 4 if "
-                "a key that it would write has a lease, or changes meanwhile.",
+                "it would make a key with a lease permanent, or if a key changes meanwhile.",
      .example = "dkvctl apply --prefix prod/shop/ --prune --exclude secrets/ base.env prod.env"},
     {.name = "run", .operands = "PREFIX... -- COMMAND...", .run = run_run, .is_patient = true,
      .flags = FLAGS(FLAG_STALE),
@@ -176,7 +178,8 @@ const struct command commands[] = {
                     FLAG_TIME, FLAG_COPY_LEASED),
      .summary = "Write keys and values as JSON Lines, .env, JSON or files",
      .details = "The export shows one revision. It leaves out tokens, locks and keys with a "
-                "lease; a snapshot has them. The exit code is 3 if PREFIX has no keys. "
+                "lease; a snapshot has them. With --leased, JSON Lines have the time that is left "
+                "to a key with its own TTL as ttl. The exit code is 3 if PREFIX has no keys. "
                 "The formats env and json and --dir leave out PREFIX. If they cannot hold a key, "
                 "the error names it and nothing is written. DIR must be new, empty or from an "
                 "export. CHECK runs with the new files in place. If it fails, the old ones come "
@@ -190,7 +193,8 @@ const struct command commands[] = {
                 "key and value, the JSON of consul kv export or etcdctl get -w json, a .env or "
                 ".properties file, or one JSON object, whose nested names are joined with /. "
                 "A variable in .env is an error. The whole file is checked before the first write. "
-                "Keys of the same name are overwritten, and other keys stay.",
+                "Keys of the same name are overwritten, and other keys stay. A record with the "
+                "member or column ttl, such as 30m, gets that TTL.",
      .example = "etcdctl get --prefix '' -w json | dkvctl import -"},
 
     {.group = "Setup",

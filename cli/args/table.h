@@ -36,6 +36,7 @@ enum flag_id {
     FLAG_MIN,
     FLAG_MAX,
     FLAG_ADD_TTL,
+    FLAG_TOUCH_TTL,
     FLAG_PREFIX,
     FLAG_ALL,
     FLAG_DELETED,

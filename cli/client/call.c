@@ -122,6 +122,7 @@ int call_report(struct call *call)
 void call_forget_answer(struct call *call)
 {
     call->lease[0] = '\0';
+    call->has_expiry = false;
     call->status = 0;
     call->revision = call->keys = 0;
     call->date_s = 0;

@@ -53,10 +53,12 @@ static bool write_field(FILE *spool, struct dkv_slice bytes)
            (len == 0 || fwrite(bytes.data, len, 1, spool) == 1);
 }
 
-bool spool_write(FILE *spool, struct dkv_slice key, struct dkv_slice value, uint64_t line)
+bool spool_write(FILE *spool, struct dkv_slice key, struct dkv_slice value, uint64_t line,
+                 uint64_t ttl_ms)
 {
     return write_field(spool, key) && write_field(spool, value) &&
-           fwrite(&line, sizeof(line), 1, spool) == 1;
+           fwrite(&line, sizeof(line), 1, spool) == 1 &&
+           fwrite(&ttl_ms, sizeof(ttl_ms), 1, spool) == 1;
 }
 
 bool spool_rewind(FILE *spool)
@@ -78,7 +80,8 @@ static bool read_field(FILE *spool, struct buf *to)
 bool spool_read(FILE *spool, struct spool_record *record)
 {
     if (read_field(spool, &record->key) && read_field(spool, &record->value) &&
-        fread(&record->line, sizeof(record->line), 1, spool) == 1)
+        fread(&record->line, sizeof(record->line), 1, spool) == 1 &&
+        fread(&record->ttl_ms, sizeof(record->ttl_ms), 1, spool) == 1)
         return true;
     if (!ferror(spool))
         errno = EIO;

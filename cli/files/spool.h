@@ -12,6 +12,7 @@
 struct spool_record {
     struct buf key, value;
     uint64_t line;
+    uint64_t ttl_ms; /* 0: none */
 };
 
 void spool_record_fini(struct spool_record *record);
@@ -21,7 +22,8 @@ const char *spool_directory(void);
 
 /* These set errno when they fail. */
 FILE *spool_open(void);
-bool spool_write(FILE *spool, struct dkv_slice key, struct dkv_slice value, uint64_t line);
+bool spool_write(FILE *spool, struct dkv_slice key, struct dkv_slice value, uint64_t line,
+                 uint64_t ttl_ms);
 bool spool_rewind(FILE *spool);
 bool spool_read(FILE *spool, struct spool_record *record);
 /* Takes NULL too. */

@@ -1,5 +1,6 @@
 #include "cli/import/batch.h"
 
+#include <inttypes.h>
 #include <string.h>
 #include <xxhash.h>
 
@@ -68,23 +69,26 @@ static void begin_member(struct batch *batch, const char *list)
 }
 
 static void add_put(struct batch *batch, const char *list, struct dkv_slice key,
-                    struct dkv_slice value)
+                    struct dkv_slice value, uint64_t ttl_ms)
 {
     begin_member(batch, list);
     add_field(&batch->body, "{\"put\":{\"key", key);
     add_field(&batch->body, "\",\"value", value);
+    if (ttl_ms != 0)
+        buf_addf(&batch->body, "\",\"ttl\":\"%" PRIu64 "ms", ttl_ms);
     buf_add_text(&batch->body, "\"}}]}");
 }
 
-void batch_add(struct batch *batch, uint64_t hash, struct dkv_slice key, struct dkv_slice value)
+void batch_add(struct batch *batch, uint64_t hash, struct dkv_slice key, struct dkv_slice value,
+               uint64_t ttl_ms)
 {
-    add_put(batch, "then", key, value);
+    add_put(batch, "then", key, value, ttl_ms);
     batch_add_hash(batch, hash);
 }
 
 void batch_add_trial(struct batch *batch, struct dkv_slice key, struct dkv_slice value)
 {
-    add_put(batch, "else", key, value);
+    add_put(batch, "else", key, value, 0);
     batch->count++;
 }
 

@@ -20,8 +20,9 @@ uint64_t batch_hash(struct dkv_slice key);
 bool batch_has(const struct batch *batch, uint64_t hash);
 /* Counts a key that is written without a transaction. */
 void batch_add_hash(struct batch *batch, uint64_t hash);
-/* Adds a put.  The body is complete after each. */
-void batch_add(struct batch *batch, uint64_t hash, struct dkv_slice key, struct dkv_slice value);
+/* Adds a put, which is permanent if ttl_ms is 0.  The body is complete after each. */
+void batch_add(struct batch *batch, uint64_t hash, struct dkv_slice key, struct dkv_slice value,
+               uint64_t ttl_ms);
 /* The same in the branch that does not run, where it only meets the cluster's rights and limits. */
 void batch_add_trial(struct batch *batch, struct dkv_slice key, struct dkv_slice value);
 /* Adds a condition; `test` is its JSON member beside the key.  A batch has one kind of these three. */

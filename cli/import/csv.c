@@ -23,6 +23,7 @@ struct header {
     int columns; /* up to the last that has a name */
     int index[ROLES];
     bool is_base64[ROLES];
+    int ttl_index;
     const char *repeated;
     struct dkv_slice ignored; /* the name of the first other column */
 };
@@ -82,8 +83,13 @@ static void add_column(struct header *header, struct dkv_slice cell, int column)
         header->is_base64[role] = is_base64;
         return;
     }
-    if (header->ignored.len == 0 && !is_named(name, "revision", ""))
+    if (is_named(name, "ttl", "")) {
+        if (header->ttl_index != NO_COLUMN)
+            header->repeated = "ttl";
+        header->ttl_index = column;
+    } else if (header->ignored.len == 0 && !is_named(name, "revision", "")) {
         header->ignored = name;
+    }
 }
 
 static bool parse_header(struct dkv_slice line, char delimiter, struct header *header)
@@ -93,7 +99,8 @@ static bool parse_header(struct dkv_slice line, char delimiter, struct header *h
     size_t begin = 0;
     int column = 0;
 
-    *header = (struct header){.delimiter = delimiter, .index = {NO_COLUMN, NO_COLUMN}};
+    *header = (struct header){
+        .delimiter = delimiter, .index = {NO_COLUMN, NO_COLUMN}, .ttl_index = NO_COLUMN};
     for (size_t i = 0; i <= line.len && column < COLUMNS_MAX; i++) {
         if (i == line.len || (text[i] == delimiter && !is_quoted)) {
             add_column(header, (struct dkv_slice){text + begin, i - begin}, column++);
@@ -295,6 +302,15 @@ static bool get_field(struct csv *csv, enum role role, struct dkv_slice *field_o
     return true;
 }
 
+/* A spreadsheet may leave out the empty cells at the end of a row. */
+static struct dkv_slice ttl_of_row(const struct csv *csv)
+{
+    int column = csv->header.ttl_index;
+
+    return column != NO_COLUMN && column < csv->count ? typed_trim(text_at(csv, column))
+                                                      : slice_of("");
+}
+
 static bool repeats_header(const struct csv *csv)
 {
     for (int role = 0; role < ROLES; role++) {
@@ -323,6 +339,7 @@ static bool deliver_row(struct csv *csv)
             csv->source, csv->line,
             "the row repeats the header; remove it, or use JSON Lines if it is data");
     return get_field(csv, KEY, &key) && get_field(csv, VALUE, &value) &&
+           import_set_ttl(csv->reader, ttl_of_row(csv), csv->line) &&
            import_deliver(csv->reader, key, csv->header.is_base64[KEY], value, csv->line);
 }
 
@@ -360,7 +377,7 @@ static bool read_header(struct csv *csv)
                     "this is the header; the lines above it are not imported");
     if (header->ignored.len > 0)
         import_warn(csv->reader, IMPORT_LOSS_COLUMN, header->line,
-                    "only key and value are imported, not \"%.*s\"", (int)header->ignored.len,
+                    "only key, value and ttl are imported, not \"%.*s\"", (int)header->ignored.len,
                     (const char *)header->ignored.data);
     mention_rows_above(csv);
     while (csv->source->at < header->end)

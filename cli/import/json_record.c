@@ -17,12 +17,13 @@ enum member {
     KEY_VERSION,
     LEASE,
     SESSION,
+    TTL,
     MEMBERS
 };
 
 static const char *const member_names[MEMBERS] = {
     "key",          "value",   "key_b64", "value_b64", "revision", "flags", "create_revision",
-    "mod_revision", "version", "lease",   "session"};
+    "mod_revision", "version", "lease",   "session",   "ttl"};
 
 /* Names match in any case, because Consul's HTTP API writes Key, Flags and Value. */
 static bool find_members(struct json_records *records, json_t *object, uint64_t line,
@@ -39,7 +40,7 @@ static bool find_members(struct json_records *records, json_t *object, uint64_t 
             i++;
         if (i == MEMBERS)
             import_warn(records->reader, IMPORT_LOSS_COLUMN, line,
-                        "only key and value are imported, not \"%s\"", name);
+                        "only key, value and ttl are imported, not \"%s\"", name);
         else if (members[i] != NULL)
             return source_fail(&records->reader->source, line, "the object has \"%s\" twice",
                                member_names[i]);
@@ -100,6 +101,15 @@ static bool has_lease(const json_t *const members[MEMBERS])
            json_string_length(members[SESSION]) > 0;
 }
 
+static bool take_ttl(struct import_reader *reader, const json_t *ttl, uint64_t line)
+{
+    if (ttl != NULL && !json_is_string(ttl) && !json_is_null(ttl))
+        return source_fail(&reader->source, line,
+                           "\"ttl\" is not a string; write it with a unit, such as \"30s\"");
+    return import_set_ttl(
+        reader, (struct dkv_slice){json_string_value(ttl), json_string_length(ttl)}, line);
+}
+
 bool json_record_deliver(struct json_records *records, json_t *object, uint64_t line)
 {
     const json_t *members[MEMBERS] = {0};
@@ -123,7 +133,9 @@ bool json_record_deliver(struct json_records *records, json_t *object, uint64_t 
         import_warn(records->reader, IMPORT_LOSS_FLAGS, line, "Consul's flags are not imported");
     if (!get_bytes(records, members, KEY, format == IMPORT_ETCD, line, &records->key))
         return false;
-    if (has_lease(members) && !records->reader->takes_leased) {
+    if (!take_ttl(records->reader, members[TTL], line))
+        return import_blame_key(records->reader, slice_of_buf(&records->key));
+    if (has_lease(members) && records->reader->ttl_ms == 0 && !records->reader->takes_leased) {
         records->reader->leased++;
         import_mention(records->reader, slice_of_buf(&records->key));
         return true;

@@ -13,6 +13,7 @@
 #include "cli/fields.h"
 #include "cli/import/advice.h"
 #include "cli/term/escape.h"
+#include "conf/units.h"
 
 enum { SHOWN_KEY_MAX = 200 };
 
@@ -87,6 +88,23 @@ bool import_deliver(struct import_reader *reader, struct dkv_slice key, bool was
             reader->format >= IMPORT_ENV ? " in JSON Lines" : "");
     reader->count++;
     return reader->on_record(reader, key, value, line);
+}
+
+bool import_set_ttl(struct import_reader *reader, struct dkv_slice text, uint64_t line)
+{
+    struct buf copy = {0};
+    const char *wrong;
+
+    reader->ttl_ms = 0;
+    if (text.len == 0)
+        return true;
+    buf_add(&copy, text.data, text.len);
+    wrong = strlen(buf_to_text(&copy)) == text.len
+                ? units_parse_ttl(buf_to_text(&copy), &reader->ttl_ms)
+                : "has a zero byte";
+    buf_fini(&copy);
+    return wrong == NULL || source_fail(&reader->source, line,
+                                        "the ttl %s; for a permanent key, leave it empty", wrong);
 }
 
 void import_mention(struct import_reader *reader, struct dkv_slice name)

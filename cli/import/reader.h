@@ -42,7 +42,7 @@ struct import_reader {
     const char *path;          /* Its suffix may tell the format.  It may be NULL. */
     const char *encoding;      /* NULL for UTF-8, or what a byte order mark says */
     bool has_prefix;           /* the caller adds one, so a name in the format json may be empty */
-    bool takes_leased;         /* Otherwise a record with a lease is only mentioned. */
+    bool takes_leased;         /* Otherwise a record with a lease and no ttl is only mentioned. */
     /* Borrows the record.  To stop, it returns the result of source_fail. */
     bool (*on_record)(struct import_reader *reader, struct dkv_slice key, struct dkv_slice value,
                       uint64_t line);
@@ -52,6 +52,7 @@ struct import_reader {
 
     struct source source;
     uint64_t count;
+    uint64_t ttl_ms;      /* of the record that on_record() gets; 0: none */
     uint64_t leased;      /* records that were left out */
     bool has_equals_sign; /* A name of a .env or .properties file is followed by one. */
     bool is_guessed;      /* no format was given */
@@ -75,6 +76,8 @@ enum { IMPORT_JSON_TEXT_MAX = 6 * IMPORT_VALUE_MAX + 64 * 1024 };
 /* In text a control character is most likely a mistake, so only a key in base64 may have one. */
 bool import_deliver(struct import_reader *reader, struct dkv_slice key, bool was_base64,
                     struct dkv_slice value, uint64_t line);
+/* Gives the next record this TTL, or none if the text is empty. */
+bool import_set_ttl(struct import_reader *reader, struct dkv_slice text, uint64_t line);
 void import_mention(struct import_reader *reader, struct dkv_slice name);
 /* Adds the key to the error, and returns false. */
 bool import_blame_key(struct import_reader *reader, struct dkv_slice key);

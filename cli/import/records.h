@@ -18,6 +18,7 @@ struct records {
     FILE *spool;      /* owned; NULL if they are only counted */
 
     uint64_t count;
+    uint64_t ttls; /* records that have one */
     struct extreme longest_key, longest_value;
     struct kv_footprint footprint;
     bool has_control_keys;
@@ -25,7 +26,7 @@ struct records {
 
 /* `line` is 0 for a record that comes from no line.  False sets errno. */
 bool records_add(struct records *records, struct dkv_slice key, struct dkv_slice value,
-                 uint64_t line);
+                 uint64_t line, uint64_t ttl_ms);
 /* Checks the cluster's limits, its free space and the client's permissions, and changes no key.
  * *is_empty_out, unless it is NULL, tells whether the cluster is known to have no keys.  Returns the
  * exit code, and has said why it failed. */

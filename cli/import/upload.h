@@ -14,7 +14,7 @@ int upload_records(struct client *client, FILE *spool, uint64_t count);
 enum upload_search {
     UPLOAD_FIND_REFUSED,  /* The cluster would refuse to write the key. */
     UPLOAD_FIND_EXISTING, /* It exists, or may, in a cluster without transactions. */
-    UPLOAD_FIND_LEASED    /* It exists, and has a lease. */
+    UPLOAD_FIND_LEASED    /* It has a lease, and its record would make it permanent. */
 };
 
 struct upload_match {

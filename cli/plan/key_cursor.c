@@ -31,6 +31,7 @@ static int get_key(struct key_cursor *cursor, struct dkv_slice key)
     buf_set(&cursor->key, key);
     buf_set(&cursor->value, slice_of_buf(&call->answer));
     cursor->key_revision = call->revision;
+    cursor->ttl_ms = 0;
     memcpy(cursor->lease, call->lease, sizeof(cursor->lease));
     return CTL_OK;
 }
@@ -76,6 +77,9 @@ static int fetch_page(struct key_cursor *cursor)
     ctl_add_range(cursor->ctl, call);
     if (cursor->revision != 0)
         call_query_number(call, "revision", cursor->revision, "");
+    if (cursor->wants_ttls)
+        call_query_number(call, "ttls", 1, "");
+    call->passes_older_nodes = cursor->wants_ttls;
     if (cursor->is_stale)
         call_query(call, "consistency", slice_of("stale"));
     if (after.len > 0)
@@ -101,6 +105,7 @@ static int next_of_list(struct key_cursor *cursor, bool is_first)
             field_bytes(item, "key", &cursor->key);
             field_bytes(item, "value", &cursor->value);
             cursor->key_revision = field_u64(item, "revision");
+            cursor->ttl_ms = field_u64(item, "ttl_ms");
             (void)snprintf(cursor->lease, sizeof(cursor->lease), "%s", field_text(item, "lease"));
             return CTL_OK;
         }

@@ -10,6 +10,7 @@ struct key_cursor {
     bool is_prefix;
     uint64_t revision;
     bool is_stale;            /* Set it to list a prefix from a node's own state. */
+    bool wants_ttls;          /* Set it to learn `ttl_ms` from the list of a prefix. */
     struct key_set *excluded; /* keys of a prefix that it passes over; borrowed, or NULL */
 
     /* The current key, unless `is_over`. */
@@ -17,6 +18,7 @@ struct key_cursor {
     struct buf key, value;
     uint64_t key_revision;
     char lease[LEASE_ID_SIZE]; /* or empty */
+    uint64_t ttl_ms;           /* 0 unless the key has its own TTL */
 
     struct call call;
     size_t at; /* in its page */

@@ -1,6 +1,7 @@
 #include "cli/plan/plan.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -29,6 +30,8 @@ void plan_encode_operation(struct buf *to, const struct plan_step *step)
         text_add_base64(to, step->value.data, step->value.len);
         if (step->lease[0] != '\0')
             buf_addf(to, "\",\"lease\":\"%s", step->lease);
+        if (step->ttl_ms != 0)
+            buf_addf(to, "\",\"ttl\":\"%" PRIu64 "ms", step->ttl_ms);
     }
     buf_add_text(to, "\"}}");
 }
@@ -59,9 +62,11 @@ int plan_add(struct plan *plan, const struct plan_step *step)
     note_largest(plan, value.len);
     plan->counts[step->action]++;
     plan->bytes += header.body_bytes;
+    plan->ttls += step->ttl_ms != 0;
     plan->key_bytes += step->key.len;
     plan->old_value_bytes += step->old_value_bytes;
-    if (fwrite(&header, sizeof(header), 1, spool) != 1 || !spool_write(spool, step->key, value, 0))
+    if (fwrite(&header, sizeof(header), 1, spool) != 1 ||
+        !spool_write(spool, step->key, value, 0, step->ttl_ms))
         return spool_report("the changes");
     return CTL_OK;
 }

@@ -38,6 +38,7 @@ static struct plan_step step_at(const struct applier *a, size_t index)
                               .key = slice_of_buf(&step->record.key),
                               .value = slice_of_buf(&step->record.value),
                               .lease = step->header.lease,
+                              .ttl_ms = step->record.ttl_ms,
                               .expected_revision = step->header.expected_revision};
 }
 
@@ -107,6 +108,8 @@ static int put_first_step(struct applier *a)
     call_path(call, "/kv/", step.key);
     if (step.lease[0] != '\0')
         call_query(call, "lease", slice_of(step.lease));
+    if (step.ttl_ms != 0)
+        call_query_number(call, "ttl", step.ttl_ms, "ms");
     (void)snprintf(call->header, sizeof(call->header),
                    step.expected_revision != 0 ? "If-Match: \"%" PRIu64 "\"" : "If-None-Match: *",
                    step.expected_revision);
@@ -134,8 +137,8 @@ int plan_fits_one_transaction(struct ctl *ctl, const struct plan *plan, bool *fi
     int exit;
 
     *fits_out = steps <= 1;
-    if (*fits_out || steps > KV_CHANGE_KEYS_MAX || plan->bytes > BODY_BYTES_MAX ||
-        replaced_bytes(plan) > KV_CHANGE_BYTES_MAX)
+    if (*fits_out || steps > KV_CHANGE_KEYS_MAX || plan->ttls > KV_LEASE_OPS_MAX ||
+        plan->bytes > BODY_BYTES_MAX || replaced_bytes(plan) > KV_CHANGE_BYTES_MAX)
         return CTL_OK;
     exit = client_learn_limits(&ctl->client);
     *fits_out = steps <= limits->txn_operations && plan->bytes <= limits->txn_bytes &&

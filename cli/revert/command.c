@@ -6,9 +6,9 @@
 #include "base/mem.h"
 #include "cli/ctl/target.h"
 
-/* --revision, its number, --only, its list, both bounds with their flags, --all, --prefix, --, the
- * prefix and NULL. */
-enum { FIXED_WORDS = 13 };
+/* --revision, its number, --only, its list, --leased, both bounds with their flags, --all, --prefix,
+ * --, the prefix and NULL. */
+enum { FIXED_WORDS = 14 };
 
 static char *copy_text(struct dkv_slice bytes, size_t skipped)
 {
@@ -29,7 +29,7 @@ static size_t add_bound(const struct ctl *ctl, int flag, const char *word, char 
 }
 
 static char *format_command(const struct ctl *ctl, struct dkv_slice prefix, uint64_t revision,
-                            const char *only, const struct key_set *excluded)
+                            const char *only, const struct key_set *excluded, bool is_leased)
 {
     size_t names = excluded != NULL ? excluded->names.count : 0, count = 0;
     char **words = (char **)xcalloc(FIXED_WORDS + 2 * names, sizeof(*words));
@@ -42,6 +42,8 @@ static char *format_command(const struct ctl *ctl, struct dkv_slice prefix, uint
         words[count++] = xstrdup("--only");
         words[count++] = xstrdup(only);
     }
+    if (is_leased)
+        words[count++] = xstrdup("--leased");
     for (size_t i = 0; i < names; i++) {
         struct dkv_slice key = slice_of_buf(&excluded->names.at[i].text);
 
@@ -69,18 +71,19 @@ static char *format_command(const struct ctl *ctl, struct dkv_slice prefix, uint
 char *revert_command(const struct ctl *ctl, struct dkv_slice prefix, uint64_t revision,
                      const struct key_set *excluded)
 {
-    return format_command(ctl, prefix, revision, NULL, excluded);
+    return format_command(ctl, prefix, revision, NULL, excluded, false);
 }
 
 char *revert_command_for(const struct ctl *ctl, struct dkv_slice prefix,
-                         const struct revisions *revisions, const struct key_set *excluded)
+                         const struct revisions *revisions, const struct key_set *excluded,
+                         bool is_leased)
 {
     struct buf only = {0};
     char *line;
 
     revisions_format(revisions, &only);
-    line =
-        format_command(ctl, prefix, revisions->spans.at[0].first - 1, buf_to_text(&only), excluded);
+    line = format_command(ctl, prefix, revisions->spans.at[0].first - 1, buf_to_text(&only),
+                          excluded, is_leased);
     buf_fini(&only);
     return line;
 }

@@ -1,5 +1,7 @@
 #include "cli/settings/diff.h"
 
+#include <inttypes.h>
+
 #include "cli/files/stream.h"
 #include "cli/plan/exclusions.h"
 #include "cli/plan/key_cursor.h"
@@ -31,6 +33,8 @@ static void show_json(struct comparison *c, const struct plan_step *step, struct
         field_set_bytes(row, "old_value", old);
     if (c->ctl->args.has[FLAG_SHOW_VALUES] && step->action != PLAN_DELETE)
         field_set_bytes(row, "value", step->value);
+    if (step->ttl_ms != 0)
+        json_object_set_new(row, "ttl", json_sprintf("%" PRIu64 "ms", step->ttl_ms));
     print_json_line(row);
     json_decref(row);
 }
@@ -59,7 +63,8 @@ static int add_step(struct comparison *c, struct plan_step step, uint64_t line)
     else
         show_row(c, &step, old);
     /* A line means nothing without the name of its file. */
-    if (!records_add(&c->diff->changed, step.key, step.value, c->ctl->args.count == 1 ? line : 0))
+    if (!records_add(&c->diff->changed, step.key, step.value, c->ctl->args.count == 1 ? line : 0,
+                     step.ttl_ms))
         return spool_report("the changes");
     return plan_add(&c->diff->plan, &step);
 }
@@ -128,7 +133,7 @@ static int prune_before(struct comparison *c, const struct wanted_key *next)
 
 static int add_put(struct comparison *c, enum plan_action action, const struct wanted_key *wanted)
 {
-    struct plan_step step = {.action = action, .key = wanted->key};
+    struct plan_step step = {.action = action, .key = wanted->key, .ttl_ms = wanted->ttl_ms};
     int exit = wanted_read(&c->diff->wanted, wanted, &c->record);
 
     step.value = slice_of_buf(&c->record.value);
@@ -146,12 +151,25 @@ static void say_is_leased(struct dkv_slice key)
     buf_fini(&shown);
 }
 
+/* The time that is left does not count, or every repeated run would find a difference. */
+static int compare_ttls(struct comparison *c, const struct wanted_key *wanted, bool is_equal)
+{
+    if (is_equal && c->present.ttl_ms == wanted->ttl_ms) {
+        c->diff->unchanged++;
+        return CTL_OK;
+    }
+    c->diff->replaced_leases += c->present.lease[0] != '\0';
+    return add_put(c, PLAN_CHANGE, wanted);
+}
+
 static int compare_values(struct comparison *c, const struct wanted_key *wanted)
 {
     struct kv_digest present = kv_digest_of(wanted->key, slice_of_buf(&c->present.value));
     bool is_equal = kv_digest_equal(present, wanted->digest);
     bool has_lease = c->present.lease[0] != '\0';
 
+    if (wanted->ttl_ms != 0)
+        return compare_ttls(c, wanted, is_equal);
     if (has_lease && !c->ctl->args.has[FLAG_COPY_LEASED]) {
         say_is_leased(wanted->key);
         c->diff->leased_spared += is_equal;
@@ -194,6 +212,7 @@ static int compare(struct ctl *ctl, struct diff *diff)
 
     prune_guard_init(&diff->guard, &diff->input);
     c.present = key_cursor_of_prefix(ctl, diff->plan.prefix, 0);
+    c.present.wants_ttls = diff->input.records.ttls > 0;
     c.present.excluded = &diff->input.excluded;
     grid_init(&c.grid, ctl->args.has[FLAG_SHOW_VALUES] ? with_values : titles,
               ctl->output == OUTPUT_RAW);

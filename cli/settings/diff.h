@@ -12,8 +12,9 @@ struct diff {
     struct records changed; /* the keys of the plan, for records_check; a delete has no value */
     uint64_t revision;
     uint64_t unchanged;
-    uint64_t leased_changes;   /* keys of the plan that have a lease now */
+    uint64_t leased_changes;   /* keys with a lease that the plan would make permanent */
     uint64_t leased_spared;    /* keys that need no write, or that --prune leaves, with a lease */
+    uint64_t replaced_leases;  /* keys that the plan takes from their lease to a TTL */
     uint64_t mentioned_spared; /* keys that it leaves because the input names them */
     struct prune_guard guard;
 

@@ -33,6 +33,7 @@ static bool read_keys(struct wanted *wanted, const struct records *records)
         memcpy(wanted->names + used, record.key.data, record.key.len);
         next->key = (struct dkv_slice){wanted->names + used, record.key.len};
         next->digest = kv_digest_of(next->key, slice_of_buf(&record.value));
+        next->ttl_ms = record.ttl_ms;
         used += record.key.len;
         wanted->count++;
     }

@@ -12,6 +12,7 @@
 struct wanted_key {
     struct dkv_slice key;
     struct kv_digest digest; /* of key and value */
+    uint64_t ttl_ms;         /* 0: none */
     long offset;             /* in the spool */
     uint64_t number;         /* of its record */
 };

@@ -30,11 +30,12 @@ static bool on_record(struct import_reader *reader, struct dkv_slice key, struct
 
     dkv_assert(key.len > 0 && key.len <= IMPORT_KEY_MAX);
     dkv_assert(line >= 1 && line <= reader->source.line);
-    batch_add(&batch, batch_hash(key), key, value);
+    batch_add(&batch, batch_hash(key), key, value, reader->ttl_ms);
     body = json_loadb((const char *)batch.body.data, batch.body.len, 0, NULL);
     put = json_object_get(json_array_get(json_object_get(body, "then"), 0), "put");
     expect_field(put, "key", key);
     expect_field(put, "value", value);
+    dkv_assert(field_exists(put, "ttl") == (reader->ttl_ms != 0));
     json_decref(body);
     buf_fini(&batch.body);
     return true;

@@ -45,6 +45,12 @@ struct kv_backup_info {
     bool has_tokens;
 };
 
+/* The time since 1970 from which the age of a backup counts.  time_s is rounded down. */
+static inline uint64_t kv_backup_ttl_time_ms(const struct kv_backup_info *info)
+{
+    return info->ttl_time_ms != 0 ? info->ttl_time_ms : (info->time_s + 1) * 1000;
+}
+
 /* --- writing --- */
 
 struct kv_backup_writer {

@@ -279,10 +279,10 @@ static int on_record(void *ctx, struct dkv_slice key, struct dkv_slice stored,
     return status == DKV_OK ? DKV_OK : dkv_error_set(err, status, "%s", status_text(status));
 }
 
-/* The leader counts the age of the backup as downtime.  time_s is rounded down. */
+/* The leader counts the age of the backup as downtime. */
 static void take_clocks(struct kv_state *state, const struct kv_backup_info *backup)
 {
-    uint64_t time_ms = backup->ttl_time_ms != 0 ? backup->ttl_time_ms : (backup->time_s + 1) * 1000;
+    uint64_t time_ms = kv_backup_ttl_time_ms(backup);
 
     state->clock_ms = backup->clock_ms;
     state->downtime_ms = backup->downtime_ms;

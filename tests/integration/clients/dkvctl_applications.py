@@ -45,11 +45,11 @@ def test_a_refused_add_changes_nothing(node: Node) -> None:
     equal((node.get("five"), node.get("text")), (b"5", b"x"))
 
 
-def test_only_a_new_counter_gets_the_ttl(node: Node) -> None:
+def test_a_counter_gets_the_ttl_unless_it_has_one(node: Node) -> None:
     node.put("permanent", "1")
     for key in "window", "permanent":
         ctl(node, "add", "--ttl", "1h", key)
-    equal([lease_of(node, key) is not None for key in ("window", "permanent")], [True, False])
+        assert 1800_000 < json.loads(ctl(node, "add", "-ojson", "--ttl", "9h", key))["expires_in_ms"] <= 3600_000
 
 
 def test_a_transaction_adds_compares_numbers_and_reads_a_range(node: Node) -> None:
@@ -80,6 +80,10 @@ def test_a_session_is_touched_and_keeps_its_lease(node: Node) -> None:
     node.ask_settled("POST", "/lock/held?ttl=1h")
     for key in "unleased", "held":
         ctl(node, "touch", key, code=4)
+    ctl(node, "touch", "--ttl", "1h", "held", code=4)
+    assert "expires_in_ms" not in json.loads(ctl(node, "get", "-ojson", "unleased"))
+    ctl(node, "touch", "--ttl", "1h", "unleased")
+    assert 1800_000 < json.loads(ctl(node, "get", "-ojson", "unleased"))["expires_in_ms"] <= 3600_000
 
 
 def test_ranges_match_a_sorted_list(node: Node) -> None:

@@ -10,10 +10,12 @@ static struct buf records; /* KEY=VALUE| for each, escaped */
 static bool collect(struct import_reader *from, struct dkv_slice key, struct dkv_slice value,
                     uint64_t line)
 {
-    (void)from, (void)line;
+    (void)line;
     escape_line(&records, key);
     buf_add_text(&records, "=");
     escape_line(&records, value);
+    if (from->ttl_ms != 0)
+        buf_addf(&records, " for %llu", (unsigned long long)from->ttl_ms);
     buf_add_text(&records, "|");
     return true;
 }
@@ -61,6 +63,21 @@ static void reads_the_exports_of_etcd(void **state)
     assert_int_equal(reader.leased, 1);
     assert_string_equal(read_sample("etcd-empty.json"), "");
     assert_has(read_sample("etcd-limited.json"), "one page of a longer list");
+}
+
+static void reads_a_ttl(void **state)
+{
+    (void)state;
+    assert_string_equal(read_sample("ttl.csv"), "a=1 for 90000|b=2|c=3|d=4 for 100|");
+    assert_string_equal(read_sample("ttl.jsonl"), "a=1 for 90000|b=2|c=3|d=4 for 100|");
+    assert_string_equal(reader.warnings[IMPORT_LOSS_COLUMN], "");
+    assert_int_equal(reader.leased, 1);
+    assert_has(read_text("key,value,ttl\na,1,1h\nb,2,3600\n"), "line 3: the ttl has no unit");
+    assert_has(read_text("key,value,ttl\na,1,0\n"), "too short");
+    assert_has(read_text("key,value,ttl\na,1,-1\n"), "for a permanent key, leave it empty");
+    assert_has(read_text("key,ttl,value,TTL\na,1s,1,1s\n"), "two columns for the ttl");
+    assert_has(read_text("{\"key\":\"a\",\"value\":\"\",\"ttl\":60}"), "with a unit");
+    assert_has(read_text("{\"key\":\"a\",\"value\":\"\",\"ttl\":\"1s\\u0000\"}"), "zero byte");
 }
 
 static void reads_the_exports_of_consul_and_dkv(void **state)
@@ -530,7 +547,7 @@ static void a_batch_knows_its_keys(void **state)
         assert_false(batch_has(&batch, batch_hash(slice_of(key))));
         if (i >= BATCH_RECORDS_MAX)
             continue;
-        batch_add(&batch, batch_hash(slice_of(key)), slice_of(key), slice_of("v"));
+        batch_add(&batch, batch_hash(slice_of(key)), slice_of(key), slice_of("v"), 0);
         assert_true(batch_has(&batch, batch_hash(slice_of(key))));
     }
     body = json_loads(buf_to_text(&batch.body), 0, NULL);
@@ -543,6 +560,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(reads_the_exports_of_etcd),
+        cmocka_unit_test(reads_a_ttl),
         cmocka_unit_test(reads_the_exports_of_consul_and_dkv),
         cmocka_unit_test(every_spelling_of_a_table_gives_the_same_keys),
         cmocka_unit_test(a_bad_file_names_line_and_cause),
