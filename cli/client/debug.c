@@ -3,9 +3,9 @@
 
 #include "base/clock.h"
 #include "base/human.h"
+#include "base/shell.h"
 #include "cli/client/private.h"
 #include "cli/fields.h"
-#include "cli/term/escape.h"
 #include "cli/term/term.h"
 
 enum { BODY_SHOWN_MAX = 1024 };
@@ -15,7 +15,7 @@ static void add_option(struct buf *to, const char *option, const char *value)
     if (value == NULL)
         return;
     buf_addf(to, " %s ", option);
-    escape_shell(to, slice_of(value));
+    shell_add_word(to, slice_of(value));
 }
 
 static void add_headers(struct buf *to, const struct client *client, const struct call *call)
@@ -54,10 +54,10 @@ void debug_request(const struct client *client, struct call *call)
         buf_add_text(&line, " --data-binary @FILE");
     } else if (request->body.len > 0) {
         buf_add_text(&line, " --data-raw ");
-        escape_shell(&line, request->body);
+        shell_add_word(&line, request->body);
     }
     buf_add_text(&line, " ");
-    escape_shell(&line, slice_of_buf(&url));
+    shell_add_word(&line, slice_of_buf(&url));
     say("%s", buf_to_text(&line));
     buf_fini(&line);
     buf_fini(&url);

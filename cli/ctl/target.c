@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "cli/term/escape.h"
+#include "base/shell.h"
 
 #define LOCK_CLUSTER   "DKVCTL_LOCK_CLUSTER"
 #define LOCK_ENDPOINTS "DKVCTL_LOCK_ENDPOINTS"
@@ -100,7 +100,7 @@ int target_confirm(struct ctl *ctl, const char *format, ...)
 static void add_word(struct buf *to, const char *word)
 {
     buf_add_u8(to, ' ');
-    escape_shell(to, slice_of(word));
+    shell_add_word(to, slice_of(word));
 }
 
 static void add_flag(struct buf *to, enum flag_id id, const char *value)

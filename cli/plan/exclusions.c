@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "cli/term/escape.h"
+#include "base/shell.h"
 
 /* A key sorts before all others that begin with it, so the first key decides for a name of either
  * kind.  Keys that the token may not list match nothing. */
@@ -58,7 +58,7 @@ static int refuse(const char *name)
     struct buf shown = {0};
     const char *text;
 
-    escape_shell(&shown, slice_of(name));
+    shell_add_word(&shown, slice_of(name));
     text = buf_to_text(&shown);
     say_error(CTL_USAGE,
               "--exclude %s matches no key, so it protects nothing; give the exact name after the "

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/buf_text.h"
 #include "base/clock.h"
+#include "base/shell.h"
 #include "base/table.h"
 
 enum phase {
@@ -79,9 +80,14 @@ static int collect_key(void *context, const json_t *change)
         s->name = xstrdup(field_text(change, "by"));
         s->kind = xstrdup(field_text(change, "by_kind"));
     }
-    if (!is_by_writer(s, change))
-        return say_error(CTL_USAGE, "two writers have that name; give --by %s:%s or --by %s:%s",
-                         s->kind, s->name, field_text(change, "by_kind"), s->name);
+    if (!is_by_writer(s, change)) {
+        char *name = shell_word(s->name);
+
+        say_error(CTL_USAGE, "two writers have that name; give --by %s:%s or --by %s:%s", s->kind,
+                  name, field_text(change, "by_kind"), name);
+        free(name);
+        return CTL_USAGE;
+    }
     if (key == NULL) {
         key = xcalloc(1, sizeof(*key) + s->key.len);
         key->len = s->key.len;

@@ -11,7 +11,5 @@ void escape_line(struct buf *to, struct dkv_slice bytes);
 void escape_text(struct buf *to, struct dkv_slice bytes);
 /* For JSON text, whose meaning does not change. */
 void escape_json(struct buf *to, struct dkv_slice json);
-/* As one word for a POSIX shell, or for bash if it has control characters. */
-void escape_shell(struct buf *to, struct dkv_slice bytes);
 
 #endif

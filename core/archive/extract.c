@@ -16,6 +16,7 @@
 #include "kv/machine/arena.h"
 #include "kv/machine/machine.h"
 #include "archive/plan.h"
+#include "base/shell.h"
 
 enum { BATCH_MAX = 1024, PIECE_BYTES = 1 << 20, GET_RETRIES = 2 };
 
@@ -351,8 +352,10 @@ static void explain_with_command(struct archive_extraction *x, const char *cause
         archive_id_format(x->wanted_timeline, id);
         buf_addf(&advice, " --timeline %s", id);
     }
-    if (x->url != NULL)
-        buf_addf(&advice, " --set archive.url='%s'", x->url);
+    if (x->url != NULL) {
+        buf_add_text(&advice, " --set archive.url=");
+        shell_add_word(&advice, (struct dkv_slice){x->url, strlen(x->url)});
+    }
     buf_add_u8(&advice, '"');
     room = (int)sizeof(x->error) - 1 - (int)advice.len;
     (void)snprintf(x->error, sizeof(x->error), "%.*s%s",

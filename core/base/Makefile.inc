@@ -33,6 +33,7 @@ libdkvcore_a_SOURCES += \
     core/base/redact.h core/base/redact.c \
     core/base/refusals.h core/base/refusals.c \
     core/base/rng.h core/base/rng.c \
+    core/base/shell.h core/base/shell.c \
     core/base/shown_conf.h core/base/shown_conf.c \
     core/base/siphash.h plugins/common/siphash.h \
     core/base/site.h core/base/site.c \

@@ -13,6 +13,7 @@
 
 #include "base/buf_text.h"
 #include "base/error.h"
+#include "base/shell.h"
 #include "common/denied.h"
 
 enum { DEPTH_MAX = 3 }; /* store/PLUGIN/FILE */
@@ -73,10 +74,13 @@ int ownership_check_volume(const char *data_dir, const struct stat *st, struct d
             fstatat(dirfd(dir), entry->d_name, &file, AT_SYMLINK_NOFOLLOW) != 0 ||
             file.st_uid == 0 || file.st_uid == geteuid())
             continue;
+        char *word = shell_word(data_dir);
+
         status = dkv_error_set(err, DKV_EPERM,
                                "data directory %s is writable by every user, and holds a file of "
                                "user %u; if you trust it, run: chown -R %u %s",
-                               data_dir, (unsigned)file.st_uid, (unsigned)geteuid(), data_dir);
+                               data_dir, (unsigned)file.st_uid, (unsigned)geteuid(), word);
+        free(word);
     }
     closedir(dir);
     return status;
@@ -224,13 +228,16 @@ void ownership_explain(const char *data_dir, struct dkv_error *err)
     if (err->status != DKV_EPERM || strcasestr(err->text, status_text(DKV_EPERM)) == NULL)
         return;
     snprintf(path, sizeof(path), "%s", data_dir);
-    if (find_closed(path, DEPTH_MAX, &st))
+    if (find_closed(path, DEPTH_MAX, &st)) {
+        char *word = shell_word(data_dir);
+
         (void)dkv_error_set(err, DKV_EPERM,
                             "data directory %s: file %s in it belongs to user %u, and this dkvd "
                             "runs as user %u; run: chown -R %u %s",
                             data_dir, path + strlen(data_dir) + 1, (unsigned)st.st_uid,
-                            (unsigned)geteuid(), (unsigned)geteuid(), data_dir);
-    else if (ownership_check_files(data_dir, state_files, &found) == DKV_EPERM ||
-             ownership_check_data(data_dir, &found) == DKV_EPERM)
+                            (unsigned)geteuid(), (unsigned)geteuid(), word);
+        free(word);
+    } else if (ownership_check_files(data_dir, state_files, &found) == DKV_EPERM ||
+               ownership_check_data(data_dir, &found) == DKV_EPERM)
         *err = found;
 }

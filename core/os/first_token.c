@@ -9,6 +9,7 @@
 
 #include "base/error.h"
 #include "base/mem.h"
+#include "base/shell.h"
 #include "base/typed.h"
 #include "common/secret_file.h"
 #include "common/unreadable.h"
@@ -76,9 +77,14 @@ int first_token_read_file(const char *path, struct access_hash *hash_out, struct
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK), status;
 
-    if (fd < 0 && errno == ENOENT)
-        return dkv_error_set(err, DKV_ENOENT, "there is no %s; dkvd --make-token %s makes it", path,
-                             path);
+    if (fd < 0 && errno == ENOENT) {
+        char *word = shell_word(path);
+
+        (void)dkv_error_set(err, DKV_ENOENT, "there is no %s; dkvd --make-token %s makes it", path,
+                            word);
+        free(word);
+        return DKV_ENOENT;
+    }
     if (fd < 0) {
         int error = errno;
 

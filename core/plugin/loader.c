@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/shell.h"
 #include "conf/conf.h"
 #include "conf/options.h"
 
@@ -42,10 +43,15 @@ static int check_owner(const char *path, const struct stat *st, struct dkv_error
                              "%s: belongs to user %u, neither to root nor to the user of this "
                              "process (%u); change its owner",
                              path, (unsigned)st->st_uid, (unsigned)geteuid());
-    if ((st->st_mode & (S_IWGRP | S_IWOTH)) != 0)
-        return dkv_error_set(err, DKV_EPERM,
-                             "%s: writable by others (mode %04o); run: chmod go-w %s", path,
-                             (unsigned)(st->st_mode & 07777), path);
+    if ((st->st_mode & (S_IWGRP | S_IWOTH)) != 0) {
+        char *word = shell_word(path);
+
+        (void)dkv_error_set(err, DKV_EPERM,
+                            "%s: writable by others (mode %04o); run: chmod go-w %s", path,
+                            (unsigned)(st->st_mode & 07777), word);
+        free(word);
+        return DKV_EPERM;
+    }
     return DKV_OK;
 }
 

@@ -1,6 +1,5 @@
 #include "setup/files.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -14,6 +13,7 @@
 
 #include "base/error.h"
 #include "base/mem.h"
+#include "base/shell.h"
 
 enum { READ_BYTES = 16 << 10, FILE_BYTES_MAX = 16 << 20 };
 
@@ -35,19 +35,10 @@ struct path path_format(const char *format, ...)
 
 struct path path_for_shell(const char *path)
 {
-    struct buf text = {0};
-    struct path word;
-    bool is_plain = true;
+    char *quoted = shell_word(path);
+    struct path word = path_format("%s", quoted);
 
-    for (const unsigned char *at = (const unsigned char *)path; *at != '\0'; at++) {
-        is_plain = is_plain && (isalnum(*at) || strchr("/._-", *at) != NULL);
-        if (*at == '\'')
-            buf_add_text(&text, "'\\''");
-        else
-            buf_add_u8(&text, iscntrl(*at) ? '?' : *at);
-    }
-    word = path_format(is_plain ? "%s" : "'%s'", buf_to_text(&text));
-    buf_fini(&text);
+    free(quoted);
     return word;
 }
 

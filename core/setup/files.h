@@ -19,7 +19,7 @@ struct path {
 };
 
 struct path path_format(const char *format, ...) DKV_PRINTF(1, 2);
-/* Quotes a path, if need be, for a command that is printed.  Control characters become "?". */
+/* Quotes a path, if need be, for a command that is printed. */
 struct path path_for_shell(const char *path);
 bool path_exists(const char *path);
 

@@ -14,6 +14,7 @@
 #include "base/human.h"
 #include "base/mem.h"
 #include "base/minmax.h"
+#include "base/shell.h"
 #include "common/space.h"
 #include "os/disk_space.h"
 #include "tools/check_recovery.h"
@@ -307,6 +308,8 @@ static void explain(const struct survivor *s, FILE *to)
             "            Else start them: nothing is lost then.\n",
             name, s->found.who.dir.cluster_name, others);
     explain_data(s, to);
+    char *path = shell_word(s->path);
+
     fprintf(
         to,
         "which node  Only one can go on: the one that has most.  Stop all nodes that are left, "
@@ -322,7 +325,8 @@ static void explain(const struct survivor *s, FILE *to)
         "            With a majority they are the older cluster, and this one stops serving when "
         "they meet.\n            Move their data directories aside first; then they ask to join "
         "this one.\n",
-        s->path, others);
+        path, others);
+    free(path);
 }
 
 static bool reads_yes(FILE *in)

@@ -13,7 +13,7 @@ core/datadir/checksum.o core/datadir/state_file.o core/node/token_sync.o
 core/trust/report.o core/trust/revoked.o core/trust/lines.o core/overload/decision.o
 core/overload/pressure.o'
 pure_base='address_parse assert blob buf cluster_identity codec compress error file list map mem panic redact rng
-human site table text typed utf8'
+human shell site table text typed utf8'
 # The log takes lines and decides nothing; a simulator captures them.
 log='log__event log__level refusals_tell'
 # These draw from the system, for the command line and the front ends.  No pure part may call them.
