@@ -16,6 +16,7 @@
 #include "cli/certs/x509.h"
 #include "setup/files.h"
 
+enum { CA_DEFAULT_DAYS = 3650 };
 enum { CA_NAME_SIZE = 65, CA_DAYS_MAX = 250000, CA_ROOTS_MAX = 8 };
 
 struct ca {

@@ -22,7 +22,8 @@ static const char usage[] =
     "  --revoke NAME    puts all certificates of NAME on the revocation list DIR/crl.pem; may be repeated.\n"
     "                   Named again behind DIR, the node gets a new one.\n"
     "  --cluster NAME   the cluster.name of the nodes (default: of its old certificate, or of the CA, or dkv)\n"
-    "  --days N         how long new certificates are valid (default: 365; the CA: ten times as long)\n"
+    "  --days N         how long new certificates are valid (default: as long as the CA). A new CA is\n"
+    "                   valid ten times as long, or by default for ten years.\n"
     "  --rsa            RSA with 3072 bits instead of ECDSA P-256\n"
     "  --if-needed      only for those whose certificate is missing, revoked or for another cluster, lacks\n"
     "                   one of the hosts, or expires within 30 days\n"
@@ -41,7 +42,7 @@ struct task {
 
 struct options {
     const char *directory, *cluster;
-    int days;
+    int days; /* 0: as long as the CA */
     bool is_rsa, if_needed, wants_help, revokes;
     struct task *tasks;
     size_t count;
@@ -164,7 +165,8 @@ static int revoke_all(struct ca *ca, const struct options *o, struct dkv_error *
 
 static void describe(const struct ca *ca, const struct ca_order *order)
 {
-    bool is_cut = !x509_lasts(ca->roots[0].certificate, order->days);
+    int days = order->days != 0 ? order->days : RENEW_WITHIN_DAYS;
+    bool is_cut = !x509_lasts(ca->roots[0].certificate, days);
     const char *separator = ", at ";
     struct ca_holder holder;
 
@@ -173,10 +175,10 @@ static void describe(const struct ca *ca, const struct ca_order *order)
         fprintf(stderr,
                 "make-certs: %s/ca.pem expires before %d days have passed, and %s.pem with it; "
                 "docs/certificates.md says how to change to a new CA\n",
-                ca->directory.text, order->days, order->name);
+                ca->directory.text, days, order->name);
     printf("%s/%s.pem: %s %s of cluster %s, ", ca->directory.text, order->name,
            holder.is_node ? "node" : "client", order->name, holder.cluster);
-    if (is_cut)
+    if (is_cut || order->days == 0)
         printf("until %s", x509_last_day(holder.pair.certificate).text);
     else
         printf("for %d days", order->days);
@@ -213,7 +215,7 @@ static int issue(struct ca *ca, const struct options *o, const struct task *task
 static int run(struct options *o, struct dkv_error *err)
 {
     struct ca_order order = {.cluster = o->cluster != NULL ? o->cluster : "dkv",
-                             .days = o->days * CA_LIFETIMES,
+                             .days = o->days != 0 ? o->days * CA_LIFETIMES : CA_DEFAULT_DAYS,
                              .is_rsa = o->is_rsa};
     struct ca ca;
     int status = ca_open(&ca, o->directory, o->revokes ? NULL : &order, err);
@@ -237,8 +239,7 @@ static int run(struct options *o, struct dkv_error *err)
 
 int main(int argc, char **argv)
 {
-    struct options o = {
-        .directory = "", .days = 365, .tasks = xcalloc((size_t)argc + 1, sizeof(struct task))};
+    struct options o = {.directory = "", .tasks = xcalloc((size_t)argc + 1, sizeof(struct task))};
     struct dkv_error err = {0};
     int code = EXIT_SUCCESS, status = parse(argc, argv, &o, &err);
 

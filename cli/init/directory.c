@@ -260,7 +260,7 @@ struct ca_order directory_ca_order(const struct directory *d)
     int days = 2 * (int)field_u64(d->topology, "days");
 
     return (struct ca_order){.cluster = field_text(d->topology, "cluster"),
-                             .days = days > DIRECTORY_CA_DAYS_MIN ? days : DIRECTORY_CA_DAYS_MIN};
+                             .days = days > CA_DEFAULT_DAYS ? days : CA_DEFAULT_DAYS};
 }
 
 static int issue(struct directory *d, const json_t *holder, bool renews)

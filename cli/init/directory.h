@@ -18,7 +18,7 @@
 
 /* The nodes warn from then on too. */
 enum { DIRECTORY_CA_WARNING_DAYS = 180 };
-enum { DIRECTORY_CA_DAYS_MIN = 3650, DIRECTORY_INPUT_BYTES_MAX = 16 << 20 };
+enum { DIRECTORY_INPUT_BYTES_MAX = 16 << 20 };
 
 struct directory {
     struct path path;

@@ -181,7 +181,7 @@ static int add_files(struct job *job, const struct ca *ca, const char *const *na
 
 static int fill_ca(struct job *job, json_t *data)
 {
-    struct ca_order order = {.cluster = job->release.name, .days = DIRECTORY_CA_DAYS_MIN};
+    struct ca_order order = {.cluster = job->release.name, .days = CA_DEFAULT_DAYS};
     struct ca ca;
     int status = check_first_ca(job);
 

@@ -13,6 +13,9 @@ make_certs() { "$lib_srcdir/scripts/make-certs" "$@"; }
 # --- revocation ---
 
 make_certs "$certs" n1 n2 >"$work/made"
+end_of() { openssl x509 -in "$certs/$1.pem" -noout -enddate; }
+is "a certificate lasts as long as its CA" "$(end_of ca)" "$(end_of n1)"
+check "which lasts ten years" openssl x509 -in "$certs/ca.pem" -noout -checkend $((3649 * 86400)) -out "$work/out"
 is "make-certs --if-needed leaves good certificates alone" '' \
     "$(make_certs --if-needed "$certs" n1 n2)"
 cp "$certs/n2.pem" "$work/older.pem"
