@@ -32,7 +32,7 @@ extern char **environ;
 static uint64_t memory_limit;
 
 /* 0, or EXIT_CODE_CONFIG after all that is wrong has been said. */
-static int load(const struct cmdline *cmdline, struct conf **conf_out)
+static int load_for(const struct cmdline *cmdline, bool is_reload, struct conf **conf_out)
 {
     bool tries_ports = cmdline->action == CMDLINE_RUN || cmdline->action == CMDLINE_CHECK_CONFIG;
     struct conf_input input;
@@ -40,10 +40,17 @@ static int load(const struct cmdline *cmdline, struct conf **conf_out)
     cmdline_conf_input(cmdline, (const char *const *)environ, &input);
     input.find_name = datadir_find_name;
     input.find_history = plain_peers_find_history;
+    if (tries_ports || cmdline->action == CMDLINE_DUMP_CONFIG)
+        input.find_peer_host = is_reload ? plain_peers_recall_host : plain_peers_find_host;
     input.can_serve_dev_etcd = tries_ports ? dev_etcd_claim : dev_etcd_is_possible;
     input.memory_limit_bytes = memory_limit;
     *conf_out = conf_load(&input);
     return conf_failed(*conf_out) ? EXIT_CODE_CONFIG : EXIT_CODE_OK;
+}
+
+static int load(const struct cmdline *cmdline, struct conf **conf_out)
+{
+    return load_for(cmdline, false, conf_out);
 }
 
 /* With the plugins that are named, their options, and the files.  The caller reports the errors. */
@@ -178,7 +185,7 @@ static struct conf *load_again(void *ctx)
 {
     struct conf *conf;
 
-    (void)load(ctx, &conf);
+    (void)load_for(ctx, true, &conf);
     conf_check_plugins(conf, NULL);
     return conf;
 }

@@ -110,6 +110,23 @@ void address_format(const struct sockaddr *sa, char text_out[ADDRESS_TEXT_SIZE])
     format(sa, true, text_out);
 }
 
+/* Connecting a datagram socket chooses the route, and sends nothing. */
+void address_find_neighbor_source(const struct sockaddr *sa, char text_out[ADDRESS_TEXT_SIZE])
+{
+    struct sockaddr_storage source = {0};
+    /* Linux ignores SO_DONTROUTE for IPv6. */
+    int fd = sa->sa_family == AF_INET ? socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0) : -1;
+
+    text_out[0] = '\0';
+    if (fd < 0)
+        return;
+    if (setsockopt(fd, SOL_SOCKET, SO_DONTROUTE, &(int){1}, sizeof(int)) == 0 &&
+        connect(fd, sa, length_of(sa)) == 0 &&
+        getsockname(fd, (struct sockaddr *)&source, &(socklen_t){sizeof(source)}) == 0)
+        address_format_host((const struct sockaddr *)&source, text_out);
+    close(fd);
+}
+
 /* Not AI_ADDRCONFIG: the interface that makes an address of use may come later than the question. */
 int address_resolve(const struct address *address, bool only_numeric, struct addrinfo **list_out,
                     struct dkv_error *err)

@@ -37,6 +37,9 @@ bool address_is_loopback(const struct sockaddr *sa);
 /* Whether this machine has the address now. */
 bool address_is_here(const struct sockaddr *sa);
 
+/* This machine's address on the IPv4 network of `sa`.  It is empty if a router lies between. */
+void address_find_neighbor_source(const struct sockaddr *sa, char text_out[ADDRESS_TEXT_SIZE]);
+
 /* A socket for both families shows an IPv4 client as ::ffff:10.0.0.1.  Gives sa, or the plain IPv4
  * address in *room. */
 const struct sockaddr *address_plain(const struct sockaddr *sa, struct sockaddr_storage *room);

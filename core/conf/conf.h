@@ -70,6 +70,9 @@ struct conf_input {
     const char *host_name; /* and where there is none; NULL asks the system */
     /* The default of peer.listen depends on it; NULL: not asked. */
     void (*find_history)(const char *data_dir, struct conf_history *history_out);
+    /* With peer.insecure, the host on which a node with the address `own` listens by default.  The
+     * result NULL, or no function, stands for all addresses. */
+    const char *(*find_peer_host)(const struct settings *settings, const struct conf_address *own);
     /* Whether the etcd.listen that --dev has set can be used; if not, it is unset.  NULL: it can. */
     bool (*can_serve_dev_etcd)(const struct settings *settings);
     uint64_t memory_limit_bytes; /* The default sizes of buffers depend on it; 0: none. */

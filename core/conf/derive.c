@@ -132,6 +132,32 @@ static void derive_peer_listen(struct conf *conf)
             self != NULL ? "the port in cluster.peers" : "the port in peer.advertise");
 }
 
+/* peer.insecure vouches for the network of the members, and not for the machine's other ones. */
+static void narrow_peer_listen(struct conf *conf)
+{
+    const struct settings_peer *peer = &conf->settings.peer;
+    const struct conf_peer *self = find_self(conf);
+    const struct conf_address *own = self != NULL ? &self->address : &peer->advertise;
+    const char *host;
+
+    if (!peer->insecure || peer->transport == NULL || strcmp(peer->transport, "tls") == 0 ||
+        conf->input->find_peer_host == NULL || own->host == NULL || peer->listen.host == NULL ||
+        conf_origin(conf, "peer.listen")->layer != CONF_DEFAULT ||
+        !address_is_any(peer->listen.host))
+        return;
+    host = conf->input->find_peer_host(&conf->settings, own);
+    if (host != NULL)
+        set(conf, "peer", "listen",
+            conf__printf(conf, strchr(host, ':') == NULL ? "%s:%u" : "[%s]:%u", host,
+                         (unsigned)peer->listen.port),
+            "the node's own address");
+    else
+        conf_warning(conf, conf_origin(conf, "peer.insecure"),
+                     "%s is no address of this machine that peers can reach, so the peer port is "
+                     "open on all addresses; set peer.listen to the one at which they arrive",
+                     own->host);
+}
+
 static void derive_peers(struct conf *conf)
 {
     struct conf_entry *peers = conf__value(conf, "cluster", "peers");
@@ -151,6 +177,7 @@ static void derive_peers(struct conf *conf)
     } else {
         derive_peer_listen(conf);
         derive_peer_advertise(conf);
+        narrow_peer_listen(conf);
     }
 }
 
