@@ -167,6 +167,7 @@ interface SlowEntry {
 interface Token {
   name: string; rules: Rule[]; created: string; expires: string | null;
   certificate?: string; warnings?: string[]; token?: string; max_writes?: number;
+  maker?: string; origin?: string;
 }
 
 interface Writer {
@@ -186,7 +187,9 @@ interface BackupFile {
   kind: 'scheduled' | 'replaced'; other_identity: boolean;
 }
 
-type User = { name: Key, has_password: boolean, roles: Key[], max_writes?: number };
+type User = {
+  name: Key, has_password: boolean, roles: Key[], max_writes?: number, expires?: string,
+};
 type Role = { name: Key, permissions: Permission[] };
 /** Also has `prefix`, `key` or `range_end`, for `bytesOf`. */
 type Permission = { type: string };

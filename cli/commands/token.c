@@ -92,8 +92,10 @@ static void add_token(struct grid *grid, const json_t *token)
     grid_add_text(grid, field_text(token, "name"));
     grid_add_text(grid, field_exists(token, "expires") ? field_text(token, "expires") : "never");
     grid_add_text(grid, field_text(token, "certificate"));
-    if (!grid->is_raw)
+    if (!grid->is_raw) {
         writers_add_limit(grid, token);
+        grid_add_text(grid, field_text(token, "maker"));
+    }
     grid_add_text(grid, buf_to_text(&text));
     buf_fini(&text);
     say_warnings(token);
@@ -101,7 +103,8 @@ static void add_token(struct grid *grid, const json_t *token)
 
 int run_token_list(struct ctl *ctl)
 {
-    static const char *const titles[] = {"NAME", "EXPIRES", "CERTIFICATE", ">LIMIT", "RULES", NULL};
+    static const char *const titles[] = {"NAME",  "EXPIRES", "CERTIFICATE", ">LIMIT",
+                                         "MAKER", "RULES",   NULL};
     /* Scripts rely on the positions of the raw columns. */
     static const char *const raw_titles[] = {"NAME", "EXPIRES", "CERTIFICATE", "RULES", NULL};
     struct call call = {0};

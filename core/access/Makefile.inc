@@ -1,5 +1,6 @@
 libdkvcore_a_SOURCES += \
     core/access/board.h core/access/board.c \
+    core/access/bounds.h core/access/bounds.c \
     core/access/change.h core/access/change.c \
     core/access/document.h core/access/document.c \
     core/access/edit.h core/access/edit.c \

@@ -239,10 +239,10 @@ int access_document_read(struct dkv_slice text, const struct access_document *ba
     r.end = r.at + text.len;
     r.err = &item_err;
     is_whole = take_document(&r);
-    if (r.has_bad_item && version_of(document_out) <= ACCESS_VERSION_LIMITS)
+    if (r.has_bad_item && version_of(document_out) <= ACCESS_VERSION_NEWEST)
         return dkv_error_set(err, DKV_EINVAL, "%s", item_err.text);
     if (!is_whole || version_of(document_out) < ACCESS_VERSION_FIRST ||
-        version_of(document_out) > ACCESS_VERSION_LIMITS ||
+        version_of(document_out) > ACCESS_VERSION_NEWEST ||
         !json_is_array(json_object_get(document_out->frame, "tokens")))
         return dkv_error_set(err, DKV_EINVAL, "it is no table of tokens that this version knows");
     auth = json_object_get(document_out->frame, "auth");

@@ -7,7 +7,13 @@
 
 #include "access/list.h"
 
-enum access_version { ACCESS_VERSION_FIRST = 1, ACCESS_VERSION_USERS, ACCESS_VERSION_LIMITS };
+enum access_version {
+    ACCESS_VERSION_FIRST = 1,
+    ACCESS_VERSION_USERS,
+    ACCESS_VERSION_LIMITS,
+    ACCESS_VERSION_USER_EXPIRY,
+    ACCESS_VERSION_NEWEST = ACCESS_VERSION_USER_EXPIRY
+};
 
 struct access_document {
     json_t *frame; /* the JSON, in which the three lists are empty */

@@ -217,6 +217,11 @@ static int add_user(struct access_draft *d, const struct access_edit *edit)
     else
         set_verifier(user, edit->verifier);
     (void)set_limit(d, user, edit->max_writes);
+    access_maker_write(user, &edit->maker);
+    if (access_edit_sets_user_expiry(edit)) {
+        json_object_set_new(user, "expires", json_integer(edit->maker.expires_s));
+        access_document_upgrade(&d->document, ACCESS_VERSION_USER_EXPIRY);
+    }
     add_item(d, ACCESS_USERS, edit->user, user);
     return changed(d);
 }
@@ -236,6 +241,7 @@ static int set_password(struct access_draft *d, const struct access_edit *edit)
         return ACCESS_ENO_USER;
     if (!edit->is_certificate_only || !json_is_true(json_object_get(user, "no_password")))
         set_verifier(user, edit->verifier);
+    access_origin_merge(user, edit->maker.origin);
     return changed(d);
 }
 
@@ -250,6 +256,7 @@ static int grant_role(struct access_draft *d, const struct access_edit *edit)
     if (index_of(roles, edit->role) != SIZE_MAX)
         return DKV_OK;
     json_array_append_new(roles, json_string(edit->role));
+    access_origin_merge(open_item(d, ACCESS_USERS, edit->user), edit->maker.origin);
     return changed(d);
 }
 
@@ -440,6 +447,11 @@ static const struct {
 const char *access_edit_text(enum access_edit_kind kind)
 {
     return kinds[kind].text;
+}
+
+bool access_edit_sets_user_expiry(const struct access_edit *edit)
+{
+    return edit->kind == ACCESS_USER_ADD && edit->maker.expires_s != 0;
 }
 
 bool access_edit_grows(enum access_edit_kind kind)

@@ -36,9 +36,10 @@ struct access_edit {
     /* ROLE_GRANT: as in etcd, it replaces only the first permission with this key, and adds to any
      * later one with the same range. */
     bool replaces_only_first;
-    uint32_t max_writes;      /* USER_ADD and *_LIMIT; 0: no limit */
-    struct access_wish *wish; /* TOKEN_PUT */
-    int64_t now_s;            /* TOKEN_*: tokens that expired long before this are removed */
+    uint32_t max_writes;       /* USER_ADD and *_LIMIT; 0: no limit */
+    struct access_wish *wish;  /* TOKEN_PUT */
+    struct access_maker maker; /* USER_*; a new user gets its expiry */
+    int64_t now_s;             /* TOKEN_*: tokens that expired long before this are removed */
 };
 
 struct access_draft;
@@ -52,6 +53,8 @@ void access_draft_set_revision(struct access_draft *draft, int64_t revision);
 /* Appends the document, unless no edit has changed it. */
 void access_draft_write(const struct access_draft *draft, struct buf *text_out);
 
+/* Whether the edit gives a user an expiry, which the previous release cannot read. */
+bool access_edit_sets_user_expiry(const struct access_edit *edit);
 /* For the log, such as "user.add". */
 const char *access_edit_text(enum access_edit_kind kind);
 /* Whether it adds a token, a user, a role or a grant, so that it must fit into the table's limit. */

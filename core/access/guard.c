@@ -1,10 +1,12 @@
 #include "access/guard.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "access/jwt.h"
 #include "access/users.h"
+#include "base/hex.h"
 #include "base/mem.h"
 #include "base/siphash.h"
 
@@ -144,7 +146,7 @@ static const struct access_token *look_up(struct access_guard *guard, struct dkv
         *slot = (struct slot){{hash[0], hash[1]}, token, find};
     }
     token = slot->token;
-    return token->expires_s != 0 && token->expires_s <= now_s ? NULL : token;
+    return access_token_has_expired(token, now_s) ? NULL : token;
 }
 
 const struct access_token *access_guard_by_secret(struct access_guard *guard, struct dkv_slice text,
@@ -161,12 +163,15 @@ const struct access_token *access_guard_by_certificate(struct access_guard *guar
                : look_up(guard, (struct dkv_slice){name, strlen(name)}, now_s, find_certificate);
 }
 
-const struct access_token *access_guard_by_user(const struct access_guard *guard, const char *name)
+const struct access_token *access_guard_by_user(const struct access_guard *guard, const char *name,
+                                                int64_t now_s)
 {
     const struct access_user *user =
         access_users_find(access_table_users(guard->state.table), name);
 
-    return user != NULL && guard->state.is_whole ? &user->token : NULL;
+    return user != NULL && guard->state.is_whole && !access_token_has_expired(&user->token, now_s)
+               ? &user->token
+               : NULL;
 }
 
 const struct access_token *access_guard_unknown_user(const struct access_guard *guard)
@@ -201,7 +206,7 @@ const struct access_token *access_guard_by_bearer(struct access_guard *guard, st
     if (verdict != JWT_SIGNED || !jwt_read_claims(text, &claims) ||
         !is_current(guard, &claims, now_s))
         return NULL;
-    return access_guard_by_user(guard, claims.user);
+    return access_guard_by_user(guard, claims.user, now_s);
 }
 
 bool access_guard_was_busy(const struct access_guard *guard)
@@ -221,6 +226,23 @@ const char *access_guard_name_of(const struct access_token *token)
     if (token->user != NULL)
         return token->user->name;
     return token == &first_token ? ACCESS_ROOT : token->name;
+}
+
+void access_guard_describe_maker(const struct access_guard *guard, const struct access_token *admin,
+                                 struct access_maker *maker_out)
+{
+    _Static_assert(sizeof(ACCESS_USER_PREFIX) + ACCESS_USER_NAME_MAX <= ACCESS_MAKER_SIZE,
+                   "no name is cut");
+    *maker_out = (struct access_maker){.name = ACCESS_ROOT, .expires_s = admin->expires_s};
+    if (admin == &first_token) {
+        hex_format(guard->state.first.bytes, ACCESS_ORIGIN_BYTES, maker_out->origin);
+        return;
+    }
+    /* An ordinary token may be named root too. */
+    (void)snprintf(maker_out->name, sizeof(maker_out->name), "%s%s",
+                   strcmp(admin->name, ACCESS_ROOT) == 0 ? "token:" : "", admin->name);
+    if (admin->origin != NULL)
+        (void)snprintf(maker_out->origin, sizeof(maker_out->origin), "%s", admin->origin);
 }
 
 uint64_t access_guard_revision_of(const struct access_guard *guard,

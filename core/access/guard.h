@@ -31,7 +31,8 @@ const struct access_token *access_guard_by_secret(struct access_guard *guard, st
                                                   int64_t now_s);
 const struct access_token *access_guard_by_certificate(struct access_guard *guard, const char *name,
                                                        int64_t now_s);
-const struct access_token *access_guard_by_user(const struct access_guard *guard, const char *name);
+const struct access_token *access_guard_by_user(const struct access_guard *guard, const char *name,
+                                                int64_t now_s);
 /* A user without a name or roles.  NULL unless `auth enable` alone has closed this node. */
 const struct access_token *access_guard_unknown_user(const struct access_guard *guard);
 /* Takes a secret or a JWT. */
@@ -44,6 +45,9 @@ int64_t access_guard_bearer_expiry(struct dkv_slice text);
 /* What people call it: the name of its user, "root" for the first token, or its own. */
 const char *access_guard_name_of(const struct access_token *token);
 bool access_guard_is_first(const struct access_token *token); /* that of access.token_file */
+/* What is recorded of this admin in the tokens and users that it makes. */
+void access_guard_describe_maker(const struct access_guard *guard, const struct access_token *admin,
+                                 struct access_maker *maker_out);
 /* The revision of the table that has this token; 0 for the first token, which is in none. */
 uint64_t access_guard_revision_of(const struct access_guard *guard,
                                   const struct access_token *token);

@@ -116,6 +116,7 @@ static bool read_user(struct access_item *item)
     buf_addf(&owner, ACCESS_USER_PREFIX "%s", item->name);
     user->name = item->name;
     user->token.name = keep(item, &owner).data;
+    access_maker_read(json, &user->token);
     user->salt = json_string_value(json_object_get(json, "salt"));
     user->is_certificate_only = json_is_true(json_object_get(json, "no_password"));
     if (user->salt != NULL &&

@@ -68,6 +68,17 @@ bool access_permission_get_prefix(const struct access_permission *permission,
     return is_prefix;
 }
 
+bool access_permission_reaches(const struct access_permission *permission, enum access_right right,
+                               struct dkv_slice prefix)
+{
+    if (permission->type == (right == ACCESS_WRITE ? ACCESS_TYPE_READ : ACCESS_TYPE_WRITE))
+        return false;
+    if (access_prefix_covers(prefix, permission->key))
+        return true;
+    return permission->end.len > 0 && kv_key_compare(permission->key, prefix) < 0 &&
+           (is_unbounded(permission->end) || kv_key_compare(prefix, permission->end) < 0);
+}
+
 /* --- the index --- */
 
 static int by_key(const void *a, const void *b)

@@ -39,6 +39,10 @@ void access_permission_set_prefix(struct access_permission *permission, struct d
 bool access_permission_get_prefix(const struct access_permission *permission,
                                   struct dkv_slice *prefix_out);
 
+/* Whether it gives the right on some key that begins with the prefix. */
+bool access_permission_reaches(const struct access_permission *permission, enum access_right right,
+                               struct dkv_slice prefix);
+
 /* Sorts the permissions, and makes the ranges, which borrow their keys. */
 void access_role_index(struct access_role *role);
 void access_role_fini(struct access_role *role);

@@ -1,5 +1,6 @@
 #include "access/rule.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/slice.h"
@@ -89,6 +90,54 @@ static bool begins_with(struct dkv_slice text, struct dkv_slice prefix)
 {
     return prefix.len == 0 ||
            (text.len >= prefix.len && memcmp(text.data, prefix.data, prefix.len) == 0);
+}
+
+struct access_rule_text access_rule_show(const struct access_rule *rule)
+{
+    enum { SHOWN_MAX = 90 };
+    struct dkv_slice prefix = rule->prefix.len > 0 ? rule->prefix : (struct dkv_slice){"*", 1};
+    struct access_rule_text shown;
+
+    (void)snprintf(shown.text, sizeof(shown.text), "%s %s %.*s%s", rule->allows ? "allow" : "deny",
+                   access_right_text(rule->right),
+                   prefix.len < SHOWN_MAX ? (int)prefix.len : SHOWN_MAX, (const char *)prefix.data,
+                   prefix.len > SHOWN_MAX ? "..." : "");
+    return shown;
+}
+
+bool access_prefix_covers(struct dkv_slice outer, struct dkv_slice inner)
+{
+    return begins_with(inner, outer);
+}
+
+bool access_prefixes_overlap(struct dkv_slice a, struct dkv_slice b)
+{
+    return begins_with(a, b) || begins_with(b, a);
+}
+
+bool access_rules_are_related(const struct access_rule *rules, size_t count, size_t i, size_t k)
+{
+    if (!rules[k].allows || rules[k].right == ACCESS_BACKUP)
+        return false;
+    if (rules[k].right == rules[i].right || rules[k].right == ACCESS_ADMIN)
+        return true;
+    for (size_t other = 0; other < count; other++) {
+        if (rules[other].allows && rules[other].right == rules[i].right)
+            return false;
+    }
+    return true;
+}
+
+bool access_rules_deny_in_vain(const struct access_rule *rules, size_t count, size_t i)
+{
+    if (rules[i].allows)
+        return false;
+    for (size_t k = 0; k < count; k++) {
+        if (access_prefixes_overlap(rules[k].prefix, rules[i].prefix) &&
+            access_rules_are_related(rules, count, i, k))
+            return false;
+    }
+    return true;
 }
 
 bool access_rules_allow(const struct access_rule *rules, size_t count, enum access_right right,

@@ -34,6 +34,22 @@ const char *access_right_text(enum access_right right);
 /* Borrows the prefix from text.  NULL, or what is wrong and what to write, to stand behind the quoted text. */
 const char *access_rule_parse(struct dkv_slice text, struct access_rule *rule_out);
 
+/* For messages.  A long prefix is cut, and ends with three dots. */
+struct access_rule_text {
+    char text[112];
+};
+struct access_rule_text access_rule_show(const struct access_rule *rule);
+
+/* Whether all keys that begin with `inner` begin with `outer`. */
+bool access_prefix_covers(struct dkv_slice outer, struct dkv_slice inner);
+bool access_prefixes_overlap(struct dkv_slice a, struct dkv_slice b);
+
+/* Whether rule k is an allow that the deny rule i can be meant to narrow: one of the same right, or
+ * of admin, whose tokens must repeat the deny.  If the right has no allow, any other counts. */
+bool access_rules_are_related(const struct access_rule *rules, size_t count, size_t i, size_t k);
+/* Whether rule i is a deny that overlaps no such allow, and so protects nothing. */
+bool access_rules_deny_in_vain(const struct access_rule *rules, size_t count, size_t i);
+
 /* On this one key. */
 bool access_rules_allow(const struct access_rule *rules, size_t count, enum access_right right,
                         struct dkv_slice key);

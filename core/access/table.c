@@ -47,6 +47,35 @@ int access_limit_read(const json_t *object, uint32_t *max_writes_out, struct dkv
     return DKV_OK;
 }
 
+void access_maker_read(const json_t *object, struct access_token *token_out)
+{
+    token_out->maker = json_string_value(json_object_get(object, "maker"));
+    token_out->origin = json_string_value(json_object_get(object, "origin"));
+    token_out->expires_s = json_integer_value(json_object_get(object, "expires"));
+}
+
+static void set_text(json_t *object, const char *name, const char *text)
+{
+    if (text[0] != '\0')
+        json_object_set_new(object, name, json_string(text));
+    else
+        json_object_del(object, name);
+}
+
+void access_maker_write(json_t *object, const struct access_maker *maker)
+{
+    set_text(object, "maker", maker->name);
+    set_text(object, "origin", maker->origin);
+}
+
+void access_origin_merge(json_t *object, const char *other_origin)
+{
+    const char *origin = json_string_value(json_object_get(object, "origin"));
+
+    if (origin == NULL || other_origin == NULL || strcmp(origin, other_origin) != 0)
+        json_object_del(object, "origin");
+}
+
 static int read_rules(const json_t *list, struct access_rule *rules, struct access_token *token,
                       struct dkv_error *err)
 {
@@ -103,8 +132,8 @@ int access_token_read(const json_t *json, struct access_rule *rules, struct acce
         .name = json_string_value(json_object_get(json, "name")),
         .certificate = json_string_value(json_object_get(json, "certificate")),
         .literal = read_literal(json_object_get(json, "literal")),
-        .created_s = json_integer_value(json_object_get(json, "created")),
-        .expires_s = json_integer_value(json_object_get(json, "expires"))};
+        .created_s = json_integer_value(json_object_get(json, "created"))};
+    access_maker_read(json, token_out);
     if (token_out->name == NULL)
         return dkv_error_set(err, DKV_EINVAL, "a token has no name");
     if (token_out->certificate == NULL &&

@@ -7,7 +7,8 @@
  * client has to prove with its certificate.  Times are seconds since 1970; without "expires" it is valid for ever.
  * "literal" lists the indexes of the rules whose author has confirmed an unusual prefix.
  * Version 2 adds the right backup, and users and roles under "auth" (access/users.h).
- * Version 3 adds "max_writes" to tokens and users.
+ * Version 3 adds "max_writes" to tokens and users, and version 4 "expires" to users.
+ * "maker" and "origin" grant nothing, so any version may have them.
  *
  * A table never changes once it is made, so any thread may read it. */
 #ifndef ACCESS_TABLE_H
@@ -27,9 +28,21 @@ static inline size_t access_document_max(size_t value_max)
     return value_max < ACCESS_DOCUMENT_MAX ? value_max : ACCESS_DOCUMENT_MAX;
 }
 
+/* An origin names the root token from which a token or user descends, through any number of admins.
+ * It is the beginning of that secret's fingerprint. */
+enum { ACCESS_ORIGIN_BYTES = 8, ACCESS_MAKER_SIZE = 256 };
+
+/* The admin who makes a change.  A zeroed one is unknown. */
+struct access_maker {
+    char name[ACCESS_MAKER_SIZE];
+    char origin[2 * ACCESS_ORIGIN_BYTES + 1];
+    int64_t expires_s;
+};
+
 struct access_token {
     const char *name;
-    const char *certificate; /* NULL: it has a secret, with this hash */
+    const char *certificate;    /* NULL: it has a secret, with this hash */
+    const char *maker, *origin; /* NULL: unknown */
     struct access_hash hash;
     int64_t created_s, expires_s; /* expires_s 0: never */
     const struct access_rule *rules;
@@ -40,6 +53,11 @@ struct access_token {
     uint32_t max_writes; /* a second, on each node; 0: no limit */
     const struct access_user *user; /* whom it stands for; NULL for an ordinary token */
 };
+
+static inline bool access_token_has_expired(const struct access_token *token, int64_t now_s)
+{
+    return token->expires_s != 0 && token->expires_s <= now_s;
+}
 
 struct access_table;
 

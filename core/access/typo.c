@@ -224,3 +224,77 @@ const char *access_typo_in_words(struct dkv_slice rule)
         return "has capital letters; write allow, deny and the permission in lower case";
     return NULL;
 }
+
+/* --- the deny that was meant --- */
+
+/* Takes the next segment and the slash behind it.  It is empty only at the end. */
+static struct dkv_slice take_segment(struct dkv_slice *rest)
+{
+    const char *at = rest->data, *end = at + rest->len, *start;
+    struct dkv_slice segment;
+
+    while (at < end && *at == '/')
+        at++;
+    for (start = at; at < end && *at != '/';)
+        at++;
+    segment = (struct dkv_slice){start, (size_t)(at - start)};
+    at += at < end;
+    *rest = (struct dkv_slice){at, (size_t)(end - at)};
+    return segment;
+}
+
+static bool is_same_segment(struct dkv_slice a, struct dkv_slice b)
+{
+    return a.len == b.len && strncasecmp(a.data, b.data, a.len) == 0;
+}
+
+enum likeness { UNLIKE = 1, SAME_START, SAME_FOLDER };
+
+/* Finds the part of the denied prefix that belongs below the allowed one. */
+static enum likeness align(struct dkv_slice allowed, struct dkv_slice denied,
+                           struct dkv_slice *tail_out)
+{
+    struct dkv_slice rest = allowed, first = take_segment(&rest), last = first;
+    size_t depth = 1;
+
+    for (struct dkv_slice next; (next = take_segment(&rest)).len > 0; depth++)
+        last = next;
+    for (*tail_out = denied; tail_out->len > 0;) {
+        if (is_same_segment(take_segment(tail_out), last) && tail_out->len > 0)
+            return SAME_FOLDER;
+    }
+    while (begins_with(denied, "/") || begins_with(denied, "./"))
+        denied = (struct dkv_slice){(const char *)denied.data + 1, denied.len - 1};
+    *tail_out = rest = denied;
+    if (!is_same_segment(take_segment(&rest), first))
+        return UNLIKE;
+    for (; depth > 0 && rest.len > 0; depth--) {
+        *tail_out = rest;
+        (void)take_segment(&rest);
+    }
+    return SAME_START;
+}
+
+void access_typo_suggest(const struct access_rule *rules, size_t count, size_t i, struct buf *to)
+{
+    struct dkv_slice head = {0}, tail = {0}, candidate;
+    unsigned best = 0;
+
+    for (size_t k = 0; k < count; k++) {
+        unsigned likeness = access_rules_are_related(rules, count, i, k)
+                                ? align(rules[k].prefix, rules[i].prefix, &candidate)
+                                : 0;
+
+        if (likeness > best) {
+            best = likeness;
+            head = rules[k].prefix;
+            tail = candidate;
+        }
+    }
+    if (head.len == 0)
+        return;
+    buf_add(to, head.data, head.len);
+    if (isalnum((unsigned char)last_of(head)))
+        buf_add_u8(to, '/');
+    buf_add(to, tail.data, tail.len);
+}

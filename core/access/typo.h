@@ -9,6 +9,7 @@
 #include <stdbool.h>
 
 #include "access/rule.h"
+#include "base/buf.h"
 
 struct access_typo {
     const char *why; /* NULL if nothing is odd; worded to follow the quoted rule */
@@ -19,5 +20,8 @@ struct access_typo {
 struct access_typo access_typo_in_prefix(struct dkv_slice prefix);
 /* For a rule that access_rule_parse has refused: a more exact cause, or NULL. */
 const char *access_typo_in_words(struct dkv_slice rule);
+/* Appends the prefix that the deny rule i, which is in vain, was probably meant to have.  It appends
+ * nothing if there is no allow to narrow. */
+void access_typo_suggest(const struct access_rule *rules, size_t count, size_t i, struct buf *to);
 
 #endif

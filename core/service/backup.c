@@ -73,6 +73,9 @@ static void ask(struct service_op *op, struct service_backup *backup, enum backu
     enum needs needs = needs_of(&backup->request, step);
     int status = step == BACKUP_ABORT ? DKV_OK : service_admit(op, needs);
 
+    if (status == DKV_OK && (step == BACKUP_WRITE || step == BACKUP_RESTORE) &&
+        backup->request.tokens == BACKUP_TOKENS_TAKE)
+        status = service_authorize_all_tokens(op);
     backup->request.why[0] = '\0';
     /* A replica that stops may not answer any more, and ends its sessions by itself. */
     if (is_stopping(op->service)) {

@@ -64,7 +64,8 @@ enum service_denial_reason {
     DENIED_KEY,       /* It lacks `right` on the key `subject`. */
     DENIED_PREFIX,    /* It lacks `right` on some keys that begin with `subject`. */
     DENIED_MEANWHILE, /* It has lost a right during a wait. */
-    DENIED_TOKEN      /* It may not manage the token named `subject`. */
+    DENIED_TOKEN,     /* It may not manage the token named `subject`. */
+    DENIED_ALL_TOKENS /* It expires or is denied keys, so it may not replace all tokens. */
 };
 
 struct service_denial {

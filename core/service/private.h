@@ -146,7 +146,7 @@ int service__reauthorize(struct service_op *op);
 /* Replaces the table of tokens, on the condition that it still is the one of service_tokens.
  * A revocation only shortens the table, so it passes even if service_tokens_max was lowered. */
 void service__write_tokens(struct service_op *op, struct dkv_slice text, bool is_revocation,
-                           service_done_fn *done);
+                           bool sets_user_expiry, service_done_fn *done);
 /* Starts the next change of users or tokens, or cancels all if the node is stopping. */
 void users__run_edits(struct service *service);
 

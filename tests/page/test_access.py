@@ -99,7 +99,7 @@ def test_a_token_is_edited(browser, cluster):
         return node.ask_settled("GET", "/access/tokens/" + name).json()
 
     node = cluster.nodes[0]
-    odd = [{"literal": "deny read irc/#"}, {"literal": "deny read a\u202e "}]
+    odd = ["allow list *", {"literal": "deny list irc/#"}, {"literal": "deny list a\u202e "}]
     secret = make_token(node, "edited", *odd, ttl="30d")
     node.ask_settled("PUT", "/access/tokens/anna", {"rules": [], "certificate": "anna"})
     before = stored()

@@ -87,13 +87,16 @@ function rulesField(old) {
 function create() {
   const name = input({ id: 'token-name', required: true });
   const rules = rulesField([]);
-  const ttl = input({ id: 'token-ttl', value: '90d' });
+  const ownEnd = session.expires;
+  const endsSooner = ownEnd !== null && Date.parse(ownEnd) - Date.now() < 90 * 86400e3;
+  const ttl = input({ id: 'token-ttl', value: endsSooner ? '' : '90d' });
   const certificate = input({ id: 'token-certificate' });
   const limit = limitField();
   write({
     title: 'Create a token', confirm: 'Create',
     body: [field('Name', name), rules.element,
-      field('Expires after', ttl, 'Such as 12h or 90d. Leave it empty for never.'), limit.element,
+      field('Expires after', ttl, 'Such as 12h or 90d. Leave it empty for ' +
+        (ownEnd ? `${date(ownEnd)}, when your token expires.` : 'never.')), limit.element,
       field('Client certificate', certificate, 'Its name. Leave it empty to get a secret.')],
   }, undefined, () => ({ name: name.value.trim(), rules: rules.value(), max_writes: limit.value(),
     ttl: ttl.value.trim() || null, certificate: certificate.value.trim() || null }));
@@ -113,7 +116,8 @@ function edit(token) {
     title: `Edit ${token.name}`, confirm: 'Save',
     body: [rules.element, h('div', { class: 'row' }, field('Expires', when), ttlField),
       limit.element, isOwn(token.name) && notice('warn', 'You are signed in with this token.')],
-  }, token, () => ({ ...token, rules: rules.value(), keep_secret: token.certificate ? null : true,
+  }, token, () => ({ name: token.name, rules: rules.value(), certificate: token.certificate,
+    keep_secret: token.certificate ? null : true,
     expires: when.value === 'keep' ? token.expires : null, max_writes: limit.value(),
     ttl: when.value === 'ttl' ? ttl.value.trim() : null }));
 }
@@ -159,7 +163,8 @@ const LIST = {
       isOwn(name) && h('small', {}, ' yours'), limitNote(limit),
       certificate && h('small', {}, ` certificate ${certificate}`)], 'title'],
     ['Rules', rulesCell, 'full'],
-    ['Created', token => date(token.created), 'nowrap wide'],
+    ['Created', ({ created, maker }) => [date(created), maker && h('small', {}, ` by ${maker}`)],
+      'nowrap wide'],
     ['Expires', expiry, 'nowrap wide'],
     ['Actions', token => rowActions(token.name, {
       Edit: () => edit(token),

@@ -5,6 +5,7 @@ import { ask } from '../lib/dialog.js';
 import {
   badge, button, field, h, heading, input, keyText, notice, patch, rowActions, select,
 } from '../lib/dom.js';
+import { date } from '../lib/format.js';
 import { liveList, pageOf } from '../lib/list.js';
 import { consistency } from '../lib/monitor.js';
 import { session } from '../lib/session.js';
@@ -143,6 +144,7 @@ export function users(signal) {
     idOf: user => user.name,
     columns: [
       ['Name', user => [keyText(user.name), !user.has_password && h('small', {}, ' no password'),
+        user.expires && h('small', {}, ` until ${date(user.expires)}`),
         limitNote(user.max_writes)], 'title'],
       ['Roles', user => h('div', { class: 'rules' },
         user.roles.length > 0 ? user.roles.map(role => roleChip(user, role)) : 'none'), 'full'],

@@ -42,7 +42,9 @@ static void add_warnings(json_t *object, const struct access_token *token)
     json_t *warnings = json_array();
 
     for (size_t i = 0; i < token->rules_count; i++) {
-        const char *why = access_token_typo(token, i).why;
+        const char *why = access_rules_deny_in_vain(token->rules, token->rules_count, i)
+                              ? "is outside every allow, so it protects nothing"
+                              : access_token_typo(token, i).why;
 
         if (why != NULL)
             json_array_append_new(warnings, json_sprintf("rules[%zu] %s", i, why));
@@ -76,6 +78,10 @@ static json_t *token_json(const struct access_token *token)
                                               : snapshot_time((uint64_t)token->expires_s));
     if (token->certificate != NULL)
         json_object_set_new(object, "certificate", json_string(token->certificate));
+    if (token->maker != NULL)
+        json_object_set_new(object, "maker", json_string(token->maker));
+    if (token->origin != NULL)
+        json_object_set_new(object, "origin", json_string(token->origin));
     add_limit(object, token);
     add_warnings(object, token);
     return object;
@@ -192,7 +198,9 @@ static void on_edited(struct service_op *op, int status)
     struct call *call = call_of(op);
     const struct change *c = call->state;
 
-    if (c->edit.why.status != DKV_OK)
+    if (c->edit.why.status == DKV_EPERM)
+        reply_problem(call, &problem_right, "%s", c->edit.why.text);
+    else if (c->edit.why.status != DKV_OK)
         reply_problem(call, status == DKV_ENOENT ? &problem_not_found : &problem_bad_body, "%s",
                       c->edit.why.text);
     else if (status != DKV_OK)

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "access/timestamp.h"
 #include "api/native/writers.h"
 #include "api/rest/body.h"
 #include "api/rest/fields.h"
@@ -10,6 +11,7 @@
 #include "api/rest/routes.h"
 #include "base/mem.h"
 #include "base/slice.h"
+#include "base/text.h"
 #include "service/auth/users.h"
 
 enum { PARTS_MAX = 3, BODY_VALUES_MAX = 32 };
@@ -115,12 +117,28 @@ static bool take_new_password(struct asked *a)
 
 /* --- showing --- */
 
+static void add_optional(struct buf *to, const char *name, const char *text)
+{
+    if (text == NULL)
+        return;
+    buf_addf(to, ",\"%s\":", name);
+    text_add_json_string(to, text, strlen(text));
+}
+
 static void add_user(struct buf *to, const struct access_user *user)
 {
+    char expires[ACCESS_TIME_SIZE];
+
     buf_add_text(to, "{\"name\":");
     json_bytes_add_key(to, slice_of(user->name));
     if (user->token.max_writes != 0)
         buf_addf(to, ",\"max_writes\":%u", user->token.max_writes);
+    if (user->token.expires_s != 0) {
+        access_time_format(user->token.expires_s, expires);
+        add_optional(to, "expires", expires);
+    }
+    add_optional(to, "maker", user->token.maker);
+    add_optional(to, "origin", user->token.origin);
     buf_addf(to, ",\"has_password\":%s,\"roles\":[", user->salt != NULL ? "true" : "false");
     for (size_t i = 0; i < user->roles_count; i++) {
         json_bytes_separate(to);
@@ -243,7 +261,11 @@ static void show(struct call *call, int (*what)(struct call *call, struct buf *t
 
 static void on_edited(struct service_op *op, int status)
 {
-    if (call_succeeded(call_of(op), status))
+    const struct asked *a = call_of(op)->state;
+
+    if (a->change.why.status == DKV_EPERM)
+        reply_problem(call_of(op), &problem_right, "%s", a->change.why.text);
+    else if (call_succeeded(call_of(op), status))
         reply_empty(call_of(op), 204, 0);
 }
 

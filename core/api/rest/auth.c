@@ -130,6 +130,12 @@ static void reply_forbidden(struct call *call)
             "token %.*s has a rule about keys on which this token lacks the permission admin",
             (int)denial->subject.len, (const char *)denial->subject.data);
         break;
+    case DENIED_ALL_TOKENS:
+        reply_problem(call, &problem_right,
+                      "the backup's tokens could have more than yours, which expires or is denied "
+                      "some keys; use the root token, or restore without --with-tokens (in REST, "
+                      "tokens=keep)");
+        break;
     }
 }
 

@@ -30,12 +30,19 @@ static int verify(struct service_op *op, const struct service_password *login)
 {
     const struct access_user *user = access_users_find(service_users(op->service), login->user);
     struct access_hash hash;
+    char why[200];
     bool is_right;
 
     access_hash_of((struct dkv_slice){login->secret, ACCESS_SECRET_LEN}, &hash);
     is_right = user != NULL && user->salt != NULL && access_hash_equal(&hash, &user->token.hash);
     passwords__record(op->service, login, is_right);
-    return is_right ? DKV_OK : refuse(op, login);
+    if (!is_right)
+        return refuse(op, login);
+    if (!access_token_has_expired(&user->token, service__wall_s(op->service)))
+        return DKV_OK;
+    (void)snprintf(why, sizeof(why), "its user %.100s has expired", login->user);
+    refusals_tell(REFUSED_TOKEN, op->front_end->peer(op), why);
+    return SERVICE_ELOGIN;
 }
 
 static bool has_new_salt(struct service *service, const struct service_password *login)

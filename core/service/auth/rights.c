@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "access/bounds.h"
 #include "access/users.h"
 #include "base/log.h"
 #include "base/redact.h"
@@ -33,8 +34,8 @@ const struct access_token *service_find_token(const struct service *service,
     token = access_guard_by_certificate(guard, shown.certificate, now_s);
     if (token != NULL)
         return token;
-    return access_guard_by_user(guard,
-                                shown.common_name != NULL ? shown.common_name : shown.certificate);
+    return access_guard_by_user(
+        guard, shown.common_name != NULL ? shown.common_name : shown.certificate, now_s);
 }
 
 static const struct access_token *find_caller_at(const struct service_op *op, int64_t now_s)
@@ -44,12 +45,14 @@ static const struct access_token *find_caller_at(const struct service_op *op, in
 
 static int64_t expiry_of_caller(const struct service_op *op)
 {
+    int64_t own_s = op->caller->expires_s, bearer_s;
     struct service_credentials shown;
 
     if (op->caller->user == NULL)
-        return op->caller->expires_s;
+        return own_s;
     shown = op->front_end->credentials(op);
-    return shown.kind == CREDENTIALS_TOKEN ? access_guard_bearer_expiry(shown.secret) : 0;
+    bearer_s = shown.kind == CREDENTIALS_TOKEN ? access_guard_bearer_expiry(shown.secret) : 0;
+    return own_s == 0 || (bearer_s != 0 && bearer_s < own_s) ? bearer_s : own_s;
 }
 
 static void find_caller(struct service_op *op)
@@ -421,6 +424,13 @@ int service_authorize_stored_token(struct service_op *op, const struct access_to
         return DKV_OK;
     return refuse_right(op, DENIED_TOKEN, ACCESS_ADMIN,
                         (struct dkv_slice){token->name, strlen(token->name)});
+}
+
+int service_authorize_all_tokens(struct service_op *op)
+{
+    if (op->is_free || !access_is_bounded(current_caller(op)))
+        return DKV_OK;
+    return refuse_unlogged(op, DENIED_ALL_TOKENS);
 }
 
 void service_audit(const struct service_op *op, const char *action, const char *name)

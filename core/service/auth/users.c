@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "access/bounds.h"
 #include "base/error.h"
 #include "base/refusals.h"
 #include "service/keys.h"
@@ -192,7 +193,7 @@ static int check_token(struct service_op *op, struct service_edit *e)
                    ? status
                    : dkv_error_set(&e->why, DKV_ENOENT, "there is no token %s", e->edit.token);
     if (status == DKV_OK)
-        status = access_wish_resolve(wish, old, &e->why);
+        status = access_wish_resolve(wish, old, &e->edit.maker, &e->why);
     if (status == DKV_OK)
         status = service_authorize_new_token(op, &wish->token);
     if (status == DKV_OK && wish->token.certificate != NULL)
@@ -256,11 +257,16 @@ static void attempt(struct service_op *op, int status)
 
     if (status == DKV_OK)
         status = authorize(op, &e->edit);
+    if (status == DKV_OK && !op->is_free)
+        access_guard_describe_maker(op->service->backend->guard, op->caller, &e->edit.maker);
     if (status == DKV_OK && e->edit.token != NULL)
         status = check_token(op, e);
     if (status == DKV_OK)
         status = write_draft(op->service, &e->edit, &text);
-    if (text.len == 0) {
+    if (text.len > 0 && !op->is_free)
+        status = access_bounds_check(op->caller, service_tokens(op->service), &e->edit, &e->why);
+    if (status != DKV_OK || text.len == 0) {
+        buf_fini(&text);
         end_turn(op, e->done, status);
         return;
     }
@@ -268,7 +274,8 @@ static void attempt(struct service_op *op, int status)
         audit(op, &e->edit);
     e->is_audited = true;
     service__write_tokens(op, (struct dkv_slice){text.data, text.len},
-                          !access_edit_grows(e->edit.kind), on_written);
+                          !access_edit_grows(e->edit.kind), access_edit_sets_user_expiry(&e->edit),
+                          on_written);
     buf_fini(&text);
 }
 

@@ -29,7 +29,7 @@ void service_login(struct service_op *op, struct service_password *login, servic
 struct service_edit {
     struct access_edit edit;
     const char *password; /* If it is not NULL, the service makes edit.verifier from it. */
-    struct dkv_error why; /* A token's refusal with DKV_EINVAL or DKV_ENOENT sets it. */
+    struct dkv_error why; /* Set with DKV_EPERM, and for a token with DKV_EINVAL or DKV_ENOENT. */
 
     /* The service's own. */
     struct service_op *op;
@@ -43,8 +43,9 @@ struct service_edit {
     uint64_t index, deadline_us;
 };
 
-/* Needs admin on all keys, or for a token on those of its old and new rules.  Sets op->is_write and
- * edit.now_s.  With DKV_OK the change is in force on every node that follows the leader, and the
+/* Needs admin on all keys, or for a token on those of its old and new rules, and keeps within the
+ * caller's bounds (access/bounds.h).  Sets op->is_write, edit.now_s and edit.maker.
+ * With DKV_OK the change is in force on every node that follows the leader, and the
  * leader refuses the writes of the others within a second. */
 void service_edit_users(struct service_op *op, struct service_edit *edit, service_done_fn *done);
 

@@ -219,7 +219,7 @@ def test_a_limit_is_set_and_lifted_and_all_else_stays():
         client.etcd.must("kv/put", key=b"k")
         equal((root.expect(200, "GET", path).json(), root.etcd.must("auth/status")), (before, status))
     ctl("user", "add", "--no-password", "--max-writes", "7", "added")
-    equal(ctl("user", "list", "added").split()[-4:], ["added", "no", "7", "-"])
+    equal(ctl("user", "list", "added").split()[-6:], ["added", "no", "7", "never", "root", "-"])
 
 
 def log_in(source, name, password):

@@ -18,7 +18,7 @@ def metric(node: Node) -> str:
 
 def create(node: Node, number: int) -> int:
     """Each token takes a little over a twentieth of the table."""
-    return node.ask_settled("PUT", f"/access/tokens/t{number}", {"rules": ["allow read " + "k" * 900 + "/"]}).status
+    return node.ask_settled("PUT", f"/access/tokens/t{number}", {"rules": ["allow read " + "k" * 858 + "/"]}).status
 
 
 def test_status_and_metrics_say_when_the_table_is_four_fifths_full() -> None:

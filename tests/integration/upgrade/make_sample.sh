@@ -82,6 +82,10 @@ write_version_9() {
     [ "$minor" -ge 12 ] || return 0
     must 2 PUT "/kv/$1/window" -d 0
     must 2 POST "/kv/$1/window?add=1&ttl=36500d"
+    # A user gets the expiry of the admin who adds it.
+    make_token "deputy-$1" '{"rules":["allow admin *"],"expires":"2200-01-01T00:00:00Z"}'
+    as "deputy-$1" 2 POST /access/users -d '{"name":"guest-'"$1"'"}'
+    [ "$code" = 204 ] || give_up "a user that expires: $code"
 }
 
 # Restores a new backup, which drops the key that is written after it.

@@ -251,7 +251,7 @@ static void test_a_document_of_another_version_is_refused(void **state)
     static const char *const wrong[] = {
         "x",
         "{}",
-        "{\"version\":4,\"tokens\":[]}",
+        "{\"version\":5,\"tokens\":[]}",
         ("{\"version\":3,\"tokens\":[{\"name\":\"a\",\"certificate\":\"a\",\"rules\":[],"
          "\"max_writes\":-1}]}"),
         "{\"version\":1}",

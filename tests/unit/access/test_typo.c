@@ -110,6 +110,65 @@ static void test_a_stored_rule_keeps_its_meaning(void **state)
     json_decref(json);
 }
 
+/* Gives the error for a token with these rules, which is empty if they are accepted. */
+static struct dkv_error check_rules(json_t *list, const struct access_token *old)
+{
+    json_t *json = json_pack("{s:s,s:s,s:o}", "name", "t", "certificate", "c", "rules", list);
+    struct access_rule rules[ACCESS_RULES_MAX];
+    struct access_token token;
+    struct dkv_error err = {0};
+
+    assert_int_equal(access_token_read(json, rules, &token, &err), DKV_OK);
+    (void)access_check_typos(&token, old, &err);
+    json_decref(json);
+    return err;
+}
+
+static void test_a_deny_outside_every_allow_gets_the_rule_that_was_meant(void **state)
+{
+    static const char *const slips[] = {
+        "secrets/",           "/secrets/",           "./secrets/",
+        "shop/secrets/",      "/prod/shop/secrets/", "Prod/Shop/secrets/",
+        "prod/shpo/secrets/", "prod/secrets/",       "staging/shop/secrets/"};
+
+    (void)state;
+    for (size_t i = 0; i < COUNT(slips); i++) {
+        json_t *list = json_pack("[s,s,s,s+]", "allow list *", "allow backup *",
+                                 "allow read prod/shop/", "deny read ", slips[i]);
+        struct dkv_error err = check_rules(list, NULL);
+
+        assert_cause(slips[i], err.text, "mean \"deny read prod/shop/secrets/\"");
+    }
+}
+
+static void test_a_deny_that_meets_an_allow_is_accepted(void **state)
+{
+    static const char *const pairs[][2] = {{"allow read *", "deny read my docs/"},
+                                           {"allow read a/b/", "deny read a/"},
+                                           {"allow read a/", "deny write a/b/"},
+                                           {"allow admin a/", "deny read a/b/"},
+                                           {"allow read a/", "deny list *"}};
+
+    (void)state;
+    for (size_t i = 0; i < COUNT(pairs); i++)
+        assert_int_equal(check_rules(json_pack("[s,s]", pairs[i][0], pairs[i][1]), NULL).status,
+                         DKV_OK);
+    assert_int_equal(check_rules(json_pack("[s]", "deny read a/"), NULL).status, DKV_EINVAL);
+}
+
+static void test_only_a_deny_that_was_in_vain_before_may_stay_so(void **state)
+{
+    struct access_rule rules[] = {{true, ACCESS_READ, {"a/", 2}}, {false, ACCESS_READ, {"b/", 2}}};
+    const struct access_token old = {.rules = rules, .rules_count = COUNT(rules)};
+
+    (void)state;
+    assert_int_equal(check_rules(json_pack("[s,s]", "allow read c/", "deny read b/"), &old).status,
+                     DKV_OK);
+    rules[0].prefix.len = 0;
+    assert_int_equal(check_rules(json_pack("[s,s]", "allow read c/", "deny read b/"), &old).status,
+                     DKV_EINVAL);
+}
+
 static void test_every_spelling_of_a_time_is_the_same_time(void **state)
 {
     static const char *const same[] = {"2031-01-01T00:00:00Z",
@@ -167,6 +226,9 @@ int main(void)
         cmocka_unit_test(test_mistyped_prefixes_are_recognized),
         cmocka_unit_test(test_sensible_prefixes_stay_valid),
         cmocka_unit_test(test_a_stored_rule_keeps_its_meaning),
+        cmocka_unit_test(test_a_deny_outside_every_allow_gets_the_rule_that_was_meant),
+        cmocka_unit_test(test_a_deny_that_meets_an_allow_is_accepted),
+        cmocka_unit_test(test_only_a_deny_that_was_in_vain_before_may_stay_so),
         cmocka_unit_test(test_every_spelling_of_a_time_is_the_same_time),
         cmocka_unit_test(test_bad_json_gets_its_cause),
     };

@@ -9,7 +9,7 @@ static void test_tokens_are_shown_without_secrets(void **state)
     assert_int_equal(ask(w, "GET /access/tokens", FIRST, NULL), 200);
     assert_says(w,
                 "{\"tokens\":[{\"name\":\"app\",\"rules\":[\"allow read app/\",\"deny list *\"]");
-    assert_says(w, "\"expires\":null}]}");
+    assert_says(w, "\"expires\":null,\"maker\":\"root\",\"origin\":\"");
     assert_null(strstr(w->answer, "hash"));
     assert_int_equal(ask(w, "GET /access/tokens/app", FIRST, NULL), 200);
     assert_says(w, "{\"name\":\"app\"");

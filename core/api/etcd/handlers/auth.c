@@ -58,7 +58,11 @@ struct change {
 
 static void on_edited(struct service_op *op, int status)
 {
-    if (rpc_goes_on(rpc_of(op), status))
+    const struct change *change = rpc_of(op)->state;
+
+    if (change->base.why.status == DKV_EPERM)
+        rpc_fail(rpc_of(op), GRPC_PERMISSION_DENIED, "dkv: %s", change->base.why.text);
+    else if (rpc_goes_on(rpc_of(op), status))
         rpc_send_header(rpc_of(op), 0);
 }
 
