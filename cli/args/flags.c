@@ -181,6 +181,8 @@ const struct flag flags[FLAG_COUNT] = {
         .fallback = "0", .max = CLUSTER_DAYS_MAX},
     [FLAG_UNCHECKED] = {"force", TYPE_SWITCH,
         .help = "Go on without the nodes and clients that are behind. This can lock them out."},
+    [FLAG_KEEP] = {"keep", TYPE_TEXT, "NAME",
+        .help = "Confirm a token, or user:NAME, that may come from an exposed root token. Repeatable."},
     [FLAG_HTTP_PORT] = {"http-port", TYPE_NUMBER, "PORT", "The port of the REST API and the web UI.",
         .fallback = "8500", .min = 1, .max = UINT16_MAX},
     [FLAG_ETCD_PORT] = {"etcd-port", TYPE_NUMBER, "PORT", "The port of etcd's API; 0 for none.",

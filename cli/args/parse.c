@@ -227,7 +227,7 @@ static bool refuse_flag(struct args *args, const char *word)
 static bool bind_flags(struct parser *parser)
 {
     struct args *args = parser->args;
-    size_t exclusions = 0, optional_exclusions = 0;
+    size_t exclusions = 0, optional_exclusions = 0, kept = 0;
 
     for (size_t i = 0; i < parser->given_count; i++) {
         const struct given *given = &parser->given[i];
@@ -248,6 +248,8 @@ static bool bind_flags(struct parser *parser)
             args->exclusions[exclusions++] = given->value;
         if (id == FLAG_EXCLUDE_OPTIONAL)
             args->optional_exclusions[optional_exclusions++] = given->value;
+        if (id == FLAG_KEEP)
+            args->kept[kept++] = given->value;
     }
     return true;
 }
@@ -456,6 +458,7 @@ bool args_parse(struct args *args, const char *const *words, size_t count)
     *args = (struct args){.operands = xcalloc(count + 1, sizeof(*args->operands)),
                           .exclusions = xcalloc(count + 1, sizeof(*args->exclusions)),
                           .optional_exclusions = xcalloc(count + 1, sizeof(*args->exclusions)),
+                          .kept = xcalloc(count + 1, sizeof(*args->kept)),
                           .separator = SIZE_MAX};
     is_good = split(&parser, words, count) && bind_command(&parser) && bind_flags(&parser);
     if (is_good && args->command != NULL && !args->has[FLAG_HELP] && !args->has[FLAG_VERSION])
@@ -470,5 +473,6 @@ void args_fini(struct args *args)
     free(args->operands);
     free(args->exclusions);
     free(args->optional_exclusions);
-    args->operands = args->exclusions = args->optional_exclusions = NULL;
+    free(args->kept);
+    args->operands = args->exclusions = args->optional_exclusions = args->kept = NULL;
 }

@@ -19,6 +19,7 @@ struct args {
     uint64_t number[FLAG_COUNT];      /* durations in microseconds; a choice as its index */
     const char **exclusions;          /* each --exclude; the last is NULL */
     const char **optional_exclusions; /* the same for --exclude-optional */
+    const char **kept;                /* the same for --keep */
     struct config config;             /* only the settings that are in effect */
     char error[512];
 };

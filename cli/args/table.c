@@ -231,12 +231,13 @@ const struct command commands[] = {
      .summary = "Renew the certificates of all nodes and clients",
      .details = "The old ones stay valid, and running nodes take the new ones without a restart."},
     {.name = "bundle revoke", .operands = "NAME", .run = run_bundle_revoke, .is_offline = true,
-     .flags = FLAGS(FLAG_DIR, FLAG_FORCE),
+     .flags = FLAGS(FLAG_DIR, FLAG_FORCE, FLAG_KEEP),
      .summary = "Revoke the certificates of a node or a client",
      .details = "The cluster of DIR refuses them at once. If the exit code is 6, it was not reached, "
                 "and dkvd --setup with the new bundles carries the revocation. For a node it is "
                 "4, with the steps to take, until the root token and the archive's key that the "
-                "node has are replaced."},
+                "node has are replaced, and each token and user that may come from that root "
+                "token is revoked or confirmed with --keep."},
     {.name = "bundle rotate-ca", .operands = "[FILE...]", .run = run_bundle_rotate_ca,
      .is_offline = true, .flags = FLAGS(FLAG_DIR, FLAG_TARGET, FLAG_UNCHECKED),
      .summary = "Replace the CA step by step, also if its key is lost",
@@ -375,10 +376,12 @@ const struct command commands[] = {
                     FLAG_MAX_WRITES),
      .summary = "Create a token, and print its secret",
      .details = "The secret is shown only once. It asks before it replaces a token of that name, "
-                "whose expiry stays unless --ttl or --expires names another.",
+                "whose expiry stays unless --ttl or --expires names another. A new token "
+                "gets your own expiry by default. None may outlive yours, or reach keys that you "
+                "are denied.",
      .example = "dkvctl token create --ttl 90d shop 'allow read shop/' 'allow write shop/'"},
     {.name = "token list", .operands = "", .run = run_token_list,
-     .summary = "List tokens and their rules"},
+     .summary = "List tokens, their makers and their rules"},
     {.name = "token limit", .operands = "NAME N", .run = run_token_limit,
      .summary = "Limit a token to N writes a second on each node",
      .details = "Its secret, rules and expiry stay. The word none instead of N lifts the limit. "

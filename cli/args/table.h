@@ -108,6 +108,7 @@ enum flag_id {
     FLAG_ARCHIVE_CREDENTIALS,
     FLAG_FOR,
     FLAG_UNCHECKED,
+    FLAG_KEEP,
     FLAG_COUNT
 };
 

@@ -361,6 +361,8 @@ static int revoke_in(struct ctl *ctl, struct directory *d, struct remote *remote
     else
         print_revoked(d, remote, name, exit == CTL_UNREACHABLE);
     remaining = exposed_check(d, name);
+    if (exit == CTL_OK && remaining == CTL_OK)
+        return exposed_check_tokens(ctl, d, name);
     return exit == CTL_OK ? remaining : exit;
 }
 

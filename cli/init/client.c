@@ -1,6 +1,5 @@
 /* `dkvctl bundle client`: a client's certificate, its rights in the cluster, and its settings. */
 #include <string.h>
-#include <time.h>
 
 #include "base/text.h"
 #include "cli/ctl/target.h"
@@ -112,14 +111,6 @@ static int find_user(struct ctl *ctl, const char *name)
     return exit;
 }
 
-static bool has_expired(const json_t *token)
-{
-    struct tm parts = {0};
-
-    return strptime(field_text(token, "expires"), "%Y-%m-%dT%H:%M:%S", &parts) != NULL &&
-           timegm(&parts) <= time(NULL);
-}
-
 static int refuse_expired(const struct directory *d, const char *name)
 {
     char *command = directory_command(d, "token revoke", WORDS(name));
@@ -158,7 +149,7 @@ static int put_token(struct ctl *ctl, const struct directory *d, struct call *ca
     if (exit == CTL_OK && !field_is(call->json, "certificate", name))
         return say_error(CTL_FAILED, "the cluster has another token named %s; take another name",
                          name);
-    if (exit == CTL_OK && has_expired(call->json))
+    if (exit == CTL_OK && remote_has_expired(call->json))
         return refuse_expired(d, name);
     if (exit == CTL_NOT_FOUND && !names_rules(&ctl->args))
         exit = find_user(ctl, name);

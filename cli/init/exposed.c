@@ -1,11 +1,16 @@
 #include "cli/init/exposed.h"
 
+#include <string.h>
+
+#include "base/shell.h"
 #include "cli/ctl/target.h"
+#include "cli/init/remote.h"
+#include "cli/term/escape.h"
 
 static const char *const fields[LINEAGE_KINDS] = {
     [LINEAGE_TOKEN] = "token", [LINEAGE_KEY] = "key", [LINEAGE_CA] = "ca"};
 
-static const json_t *record_of(const struct directory *d, const char *node)
+static json_t *record_of(const struct directory *d, const char *node)
 {
     return json_object_get(json_object_get(d->topology, "exposed"), node);
 }
@@ -104,4 +109,102 @@ int exposed_check(struct directory *d, const char *name)
         exit = check_record(d, name, &secrets);
     bundle_fini(&secrets);
     return exit;
+}
+
+/* --- what the exposed root token has made --- */
+
+struct review {
+    const char *const *kept;
+    struct fingerprint root; /* of the present root token, which no revoked machine has */
+    struct buf lines, flags; /* for those that are neither from it nor confirmed */
+};
+
+/* A token of release 0.11 has no origin, so it may come from any root token. */
+static bool is_from(const json_t *holder, const struct fingerprint *root)
+{
+    const char *origin = field_text(holder, "origin");
+
+    return origin[0] != '\0' && strncmp(root->text, origin, strlen(origin)) == 0;
+}
+
+static void review_one(struct review *r, const json_t *holder, const char *prefix)
+{
+    struct path name = path_format("%s%s", prefix, field_text(holder, "name"));
+    bool is_kept = false;
+
+    if (is_from(holder, &r->root) || remote_has_expired(holder))
+        return;
+    for (size_t i = 0; r->kept[i] != NULL; i++)
+        is_kept |= strcmp(r->kept[i], name.text) == 0;
+    buf_add_text(&r->flags, " --keep ");
+    shell_add_word(&r->flags, slice_of(name.text));
+    if (is_kept)
+        return;
+    buf_add_text(&r->lines, "  ");
+    escape_line(&r->lines, slice_of(name.text));
+    if (field_exists(holder, "maker")) {
+        buf_add_text(&r->lines, ", made by ");
+        escape_line(&r->lines, slice_of(field_text(holder, "maker")));
+    }
+    if (field_exists(holder, "created"))
+        buf_addf(&r->lines, ", at %s", field_text(holder, "created"));
+    buf_add_u8(&r->lines, '\n');
+}
+
+static int review_all(struct ctl *ctl, struct review *r, const char *list, const char *prefix)
+{
+    struct call call = {0};
+    const json_t *all;
+    int exit;
+
+    call_path(&call, "/access/", slice_of(list));
+    exit = client_do(&ctl->client, &call);
+    all = json_object_get(call.json, list);
+    for (size_t i = 0; exit == CTL_OK && i < json_array_size(all); i++)
+        review_one(r, json_array_get(all, i), prefix);
+    call_fini(&call);
+    return exit;
+}
+
+static int refuse_tokens(const struct directory *d, const char *name, struct review *r)
+{
+    const char *values[FLAG_COUNT] = {[FLAG_DIR] = d->path.text};
+    char *repetition = target_command_with(values, "bundle revoke", WORDS(name));
+    char *revocation = directory_command(d, "token revoke", WORDS("NAME"));
+
+    say_error(
+        CTL_CONDITION,
+        "the revocation is not complete, because these may come from the root token that the "
+        "machine of %s had:\n%sRevoke each one that you do not know, or for a user take "
+        "\"user delete\":\n  %s\nThen confirm the others, and leave out the revoked ones:\n  %s%s",
+        name, buf_to_text(&r->lines), revocation, repetition, buf_to_text(&r->flags));
+    free(revocation);
+    free(repetition);
+    return CTL_CONDITION;
+}
+
+int exposed_check_tokens(struct ctl *ctl, struct directory *d, const char *name)
+{
+    json_t *record = record_of(d, name);
+    struct review r = {.kept = ctl->args.kept};
+    struct bundle secrets = {0};
+    int exit;
+
+    if (record == NULL || field_is_true(record, "reviewed"))
+        return CTL_OK;
+    exit = directory_read_secrets(d, NULL, &secrets);
+    r.root = lineage_first(secrets.lineage, LINEAGE_CURRENT, LINEAGE_TOKEN);
+    bundle_fini(&secrets);
+    if (exit == CTL_OK)
+        exit = review_all(ctl, &r, "tokens", "");
+    if (exit == CTL_OK)
+        exit = review_all(ctl, &r, "users", "user:");
+    if (exit == CTL_OK && r.lines.len > 0)
+        exit = refuse_tokens(d, name, &r);
+    buf_fini(&r.lines);
+    buf_fini(&r.flags);
+    if (exit != CTL_OK)
+        return exit;
+    json_object_set_new(record, "reviewed", json_true());
+    return directory_publish(d);
 }

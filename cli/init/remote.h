@@ -31,6 +31,8 @@ void remote_close(struct remote *remote);
 void remote_survey(struct remote *remote);
 /* Whether the node that has answered would take a certificate issued now for not yet valid. */
 bool remote_clock_is_behind(const struct call *call);
+/* For a token or user, as the cluster shows it. */
+bool remote_has_expired(const json_t *token);
 /* Lets the call go only to a node that has answered the survey. */
 void remote_aim(const struct remote *remote, const json_t *node, struct call *call);
 

@@ -125,6 +125,13 @@ def test_a_node_is_revoked_only_when_its_machine_opens_nothing():
     running.pop("n3").wait(PATIENCE_S)
     bundle_exits(4, "bundle rotate-token", "revoke", "n3")
     admin("put", "first", "v")
+    admin("token", "create", "shop", "allow read shop/")
+    admin("user", "add", "--no-password", "eve")
+    # The heir's maker is gone, and does not lead to the root token any more.
+    Path("between").write_text(admin("token", "create", "between", "allow admin *"))
+    Path("between").chmod(0o600)
+    admin("--token-file=between", "token", "create", "heir", "allow read *")
+    admin("token", "revoke", "--yes", "between")
     # A directory of 0.10 has no record of the nodes that it has revoked.
     Path("prod/cluster.json").write_text(json.dumps({k: v for k, v in plan().items() if k != "exposed"}))
     bundle_exits(4, "still has the root token", "revoke", "n3")
@@ -133,6 +140,14 @@ def test_a_node_is_revoked_only_when_its_machine_opens_nothing():
     install("n1")
     bundle_exits(6, "n2 has not confirmed", "revoke", "n3", "--timeout=2s")
     install("n2")
+    wait_for(lambda: attempt(DKVCTL, "--config=prod/admin.conf", "token", "create", "--yes", "new").returncode == 0)
+    admin("token", "create", "--keep-secret", "shop", "allow read shop/")
+    result = attempt(DKVCTL, "bundle", "revoke", "--dir=prod", "--yes", "n3")
+    equal((result.returncode, result.stderr.splitlines()[-1].partition(" --keep ")[2]),
+          (4, "heir --keep shop --keep user:eve"), result.stderr)
+    admin("token", "revoke", "--yes", "heir")
+    bundle_exits(4, "user:eve, made by root", "revoke", "n3", "--keep=shop")
+    bundle("revoke", "n3", "--keep=shop", "--keep=user:eve")
     bundle("revoke", "n3")
     for host in HOSTS[:2]:
         assert answer_to(host, text("n3/etc/dkv/token")) in (401, 503)
@@ -228,8 +243,8 @@ def test_nothing_grants_all_keys_by_omission():
     equal(admin("role", "list", "r", "-o", "raw").split(), ["r", "read", "all"])
     admin("role", "revoke", "--prefix", "r", "")
     create = DKVCTL, "--config=prod/admin.conf", "token", "create", "t", "allow read *"
-    refused(1, "literal", *create, "deny read my docs/")
-    run(*create, '{"literal": "deny read my docs/"}')
+    refused(1, "literal", *create, "deny read irc/#")
+    run(*create, '{"literal": "deny read irc/#"}')
 
 
 run_tests(globals())
