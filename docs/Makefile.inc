@@ -89,4 +89,5 @@ nobase_dist_doc_DATA += docs/internals/decisions/0069-large-deletes.md
 nobase_dist_doc_DATA += docs/internals/decisions/0072-slow-members.md
 nobase_dist_doc_DATA += docs/internals/decisions/0076-paced-commits.md
 nobase_dist_doc_DATA += docs/internals/decisions/0080-overload.md docs/internals/decisions/0081-mixed-versions.md
+nobase_dist_doc_DATA += docs/internals/decisions/0085-ttls-in-the-storage.md
 nobase_dist_doc_DATA += docs/internals/decisions/README.md

@@ -41,8 +41,10 @@ libdkvcore_a_SOURCES += \
     core/kv/machine/arena.h core/kv/machine/arena.c \
     core/kv/machine/lease_table.h core/kv/machine/lease_table.c \
     core/kv/machine/machine.h core/kv/machine/machine.c \
-    core/kv/machine/machine_downtime.c \
     core/kv/machine/machine_entry.c \
+    core/kv/machine/machine_expiry.c \
+    core/kv/machine/machine_lease.c \
+    core/kv/machine/machine_old_leases.c \
     core/kv/machine/machine_private.h \
     core/kv/machine/machine_read.c \
     core/kv/machine/machine_scan.c \

@@ -1,9 +1,10 @@
 /* The record by which a repeated write takes effect once.  It is an own key with the usual header:
  *
  *   "\0i" name     request[16] | u32 outcome | u64 revision | u64 deadline_ms
+ *                  | u64 expired_before_ms, with KV_RESULT_HAS_CLOCK
  *
  * A result with a number has that in place of its revision, which is that of the receipt's record.
- * So all receipts have one size, and dkvctl 0.10 still verifies a backup that has such a receipt.
+ * So the size is the same, and dkvctl 0.10 still verifies a backup that has such a receipt.
  *
  * Name and request are the first 16 bytes of cryptographic hashes, which the proposer makes. */
 #ifndef KV_RECEIPT_H
@@ -16,7 +17,8 @@
 enum {
     KV_RECEIPT_HASH_BYTES = 16,
     KV_RECEIPT_KEY_BYTES = KV_OWN_PREFIX_BYTES + KV_RECEIPT_HASH_BYTES,
-    KV_RECEIPT_VALUE_BYTES = KV_RECEIPT_HASH_BYTES + 20
+    KV_RECEIPT_VALUE_BYTES = KV_RECEIPT_HASH_BYTES + 20,
+    KV_RECEIPT_VALUE_BYTES_MAX = KV_RECEIPT_VALUE_BYTES + 8
 };
 
 struct kv_receipt {
@@ -29,7 +31,7 @@ struct kv_receipt {
 /* Each writes into `to` and gives a slice of it. */
 struct dkv_slice kv_receipt_key(uint8_t to[KV_RECEIPT_KEY_BYTES],
                                 const uint8_t name[KV_RECEIPT_HASH_BYTES]);
-struct dkv_slice kv_receipt_encode(uint8_t to[KV_RECEIPT_VALUE_BYTES],
+struct dkv_slice kv_receipt_encode(uint8_t to[KV_RECEIPT_VALUE_BYTES_MAX],
                                    const struct kv_receipt *receipt);
 
 /* Takes an own key and the value of its record.  DKV_ENOENT: the key is of another kind;

@@ -56,6 +56,7 @@ int kv_record_decode(struct dkv_slice data, struct kv_record *record_out)
         if (record_out->lease == 0)
             return DKV_ECORRUPT;
     }
+    record_out->is_expired = false;
     record_out->is_lock = (get_u32(at) & IS_LOCK) != 0;
     if (record_out->is_lock && record_out->lease == 0)
         return DKV_ECORRUPT;

@@ -38,6 +38,7 @@ static inline bool kv_space_is_replicated(uint8_t space)
 struct kv_record {
     uint32_t changes; /* writes since the key was created, 1 for a new key */
     bool is_lock;     /* see kv_txn_takes_lock; it ends when the key leaves its lease */
+    bool is_expired;  /* Its time has passed.  This is not stored: a kv_source sets it. */
     uint64_t create_revision;
     uint64_t revision;
     struct dkv_slice value;

@@ -139,7 +139,7 @@ int kv_rewrite_run(struct kv_rewrite *rewrite, struct dkv_store *store,
     rewrite->store = store;
     rewrite->state = state;
     rewrite->call.copy = copy_content;
-    rewrite->call.keys = state->keys + state->leases + state->attachments + state->receipts;
+    rewrite->call.keys = kv_state_records(state);
     if (store->ops->rewrite != NULL)
         status = store->ops->rewrite(store, &rewrite->call, err);
     if ((rewrite->call.flags & DKV_REWRITE_BACKGROUND) != 0)

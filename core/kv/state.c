@@ -35,6 +35,8 @@ static void encode_v23(uint8_t *to, const struct kv_state *state)
     put_u64(to + 184, state->downtime_ms);
     put_u64(to + 192, state->readings.ttl_clock_ms);
     kv_readings_encode(to + 200, &state->readings);
+    put_u64(to + 280, state->inline_leases);
+    put_u64(to + 288, state->first_deadline_ms);
 }
 
 void kv_state_encode(uint8_t *to, const struct kv_state *state, const struct kv_home *home)
@@ -122,6 +124,8 @@ static void decode_v2(struct dkv_slice value, struct kv_state *state_out)
     state_out->downtime_ms = decoder_u64(&d);
     state_out->readings.ttl_clock_ms = decoder_u64(&d);
     kv_readings_decode(&d, &state_out->readings);
+    state_out->inline_leases = decoder_u64(&d);
+    state_out->first_deadline_ms = decoder_u64(&d);
 }
 
 static size_t size_of_version(uint8_t version)
@@ -156,20 +160,35 @@ int kv_state_decode(struct dkv_slice value, const struct kv_home *home, struct k
     return is_elsewhere(at, home) ? KV_EELSEWHERE : DKV_OK;
 }
 
+static int count_lease(struct kv_state *counts, struct dkv_slice own_key, struct dkv_slice value)
+{
+    struct kv_lease lease;
+
+    counts->leases++;
+    if (kv_lease_decode(own_key, value, &lease) != DKV_OK)
+        return DKV_ECORRUPT;
+    counts->inline_leases += lease.key.len > 0;
+    counts->undecided_leases += lease.clock == KV_CLOCK_UNDECIDED;
+    if (lease.clock == KV_CLOCK_TTL &&
+        (counts->first_deadline_ms == 0 || lease.deadline_ms < counts->first_deadline_ms))
+        counts->first_deadline_ms = lease.deadline_ms;
+    return DKV_OK;
+}
+
 static int count_own(struct kv_state *counts, struct dkv_slice own_key, struct dkv_slice stored)
 {
     struct kv_record record;
-    struct kv_lease lease;
+    struct kv_queued queued;
     struct kv_attachment attachment;
     struct kv_receipt receipt;
 
     /* The decoders below refuse an empty value. */
     if (kv_record_decode(stored, &record) != DKV_OK)
         record.value = (struct dkv_slice){NULL, 0};
-    if (kv_key_has_own_prefix(own_key, KV_LEASE_PREFIX)) {
-        counts->leases++;
-        return kv_lease_decode(own_key, record.value, &lease);
-    }
+    if (kv_key_has_own_prefix(own_key, KV_LEASE_PREFIX))
+        return count_lease(counts, own_key, record.value);
+    if (kv_key_has_own_prefix(own_key, KV_QUEUE_PREFIX))
+        return kv_queue_decode(own_key, record.value, &queued);
     if (kv_key_has_own_prefix(own_key, KV_ATTACHMENT_PREFIX)) {
         counts->attachments++;
         return kv_attachment_decode(own_key, record.value, &attachment);
@@ -197,5 +216,5 @@ int kv_state_add(struct kv_state *sum, struct dkv_slice stored_key, struct dkv_s
 bool kv_state_has_counts(const struct kv_state *state, const struct kv_state *counts)
 {
     return state->leases == counts->leases && state->attachments == counts->attachments &&
-           state->receipts == counts->receipts;
+           state->receipts == counts->receipts && state->inline_leases == counts->inline_leases;
 }

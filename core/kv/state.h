@@ -26,6 +26,7 @@
  * Version 23, plus those bits, follows the first command of version 9, and goes on:
  *
  *   | u64 downtime | u64 the TTL clock at the readings | 8 readings as in kv/downtime.h, or zeros
+ *   | u64 inline leases | u64 first deadline
  *
  * All is the same on every node but the id of the data directory, which tells a storage outside of it that was
  * left behind by an earlier node of the same name: its content is that of another log, whatever the indexes
@@ -45,7 +46,7 @@ enum {
     KV_STATE_BYTES = 56, /* of version 1 */
     KV_STATE_V2_BYTES = 112,
     KV_STATE_V15_BYTES = 184,
-    KV_STATE_BYTES_MAX = 280
+    KV_STATE_BYTES_MAX = 296
 };
 
 _Static_assert(KV_STATE_BYTES_MAX <= KV_STORED_VALUE_MIN, "every storage holds the state");
@@ -94,6 +95,12 @@ struct kv_state {
     /* These are 0 without needs_version_9. */
     uint64_t downtime_ms; /* the time that clock_ms has not counted */
     struct kv_readings readings;
+    uint64_t inline_leases; /* of `leases`; see kv_lease.key */
+    /* No lease of the TTL clock has an earlier deadline.  If it is 0, there is no such lease. */
+    uint64_t first_deadline_ms;
+
+    /* Those of `leases` with KV_CLOCK_UNDECIDED.  It is not stored: a machine counts them. */
+    uint64_t undecided_leases;
 
     /* Of keys and values.  It is not stored, so a machine counts the change since it was loaded. */
     int64_t record_bytes;
@@ -108,6 +115,41 @@ static inline uint64_t kv_state_revision(const struct kv_state *state)
 static inline uint64_t kv_state_ttl_clock_ms(const struct kv_state *state)
 {
     return state->clock_ms + state->downtime_ms;
+}
+
+/* Whether a lease may exist that counts downtime. */
+static inline bool kv_state_has_ttls(const struct kv_state *state)
+{
+    return state->first_deadline_ms != 0 || state->undecided_leases > 0;
+}
+
+/* No key expires before the TTL clock has passed this. */
+static inline uint64_t kv_state_first_deadline_ms(const struct kv_state *state)
+{
+    if (state->needs_version_9 && state->undecided_leases > 0)
+        return 0;
+    return state->first_deadline_ms != 0 ? state->first_deadline_ms : UINT64_MAX;
+}
+
+/* The TTL clock, or 0 if no stored key can have expired. */
+static inline uint64_t kv_state_expired_before(const struct kv_state *state)
+{
+    uint64_t clock_ms = kv_state_ttl_clock_ms(state);
+
+    return kv_state_first_deadline_ms(state) < clock_ms ? clock_ms : 0;
+}
+
+/* The leases that every node keeps in memory. */
+static inline uint64_t kv_state_loaded_leases(const struct kv_state *state)
+{
+    return state->leases - state->inline_leases;
+}
+
+/* About how many records the storage has.  An inline lease has a place in the queue. */
+static inline uint64_t kv_state_records(const struct kv_state *state)
+{
+    return state->keys + state->leases + state->inline_leases + state->attachments +
+           state->receipts;
 }
 
 /* Nothing has changed after this revision, so a new history window begins there. */
@@ -134,7 +176,7 @@ static inline uint64_t kv_state_mark(const struct kv_state *state)
     for (size_t i = 0; state->is_v2 && i < sizeof(fields) / sizeof(fields[0]); i++)
         mixed = (mixed + fields[i]) * 0x9e3779b97f4a7c15u;
     mark += mixed + state->purged + state->key_revision + state->version_7_since_ms +
-            state->downtime_ms;
+            state->downtime_ms + state->first_deadline_ms;
     if (state->needs_version_5)
         mark += state->compacted - state->forgotten;
     return mark == 0 ? 1 : mark;
@@ -166,8 +208,9 @@ static inline int64_t kv_record_bytes(struct dkv_slice key, size_t stored_len)
     return (int64_t)(1 + key.len + stored_len);
 }
 
-/* Adds a stored record to the digest, the bytes, and the numbers of keys, leases, attachments and
- * receipts.  The key has its name-space byte.  DKV_ECORRUPT: it is one of the last three, and is malformed. */
+/* Adds a stored record to the digest, the bytes, the first deadline, and the numbers of keys, leases,
+ * attachments and receipts.  The key has its name-space byte.  DKV_ECORRUPT: it is one of the
+ * machine's own records, and is malformed. */
 int kv_state_add(struct kv_state *sum, struct dkv_slice stored_key, struct dkv_slice stored);
 bool kv_state_has_counts(const struct kv_state *state, const struct kv_state *counts);
 

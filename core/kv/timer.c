@@ -10,7 +10,7 @@ enum {
     RENEWAL_BYTES = 16,
     TIMER_BYTES = 1 + KV_TIMER_ID_BYTES,
     DOWNTIME_BYTES = 16,
-    DEADLINE_BYTES = TIMER_BYTES + 18 /* without the owner */
+    DEADLINE_BYTES = TIMER_BYTES + 20 /* without the owner */
 };
 
 _Static_assert(sizeof(struct kv_timer) == TIMER_BYTES, "timers are copied as bytes");
@@ -84,6 +84,28 @@ struct blob *kv_shorten_encode(struct kv_downtime downtime, const struct kv_time
     return blob;
 }
 
+struct blob *kv_convert_encode(const struct kv_timer *leases, size_t count)
+{
+    dkv_assert(count > 0 && count <= KV_EXPIRE_MAX);
+    return kv_command_encode_payload(KV_OP_CONVERT,
+                                     (struct dkv_slice){leases, count * TIMER_BYTES});
+}
+
+struct blob *kv_sweep_encode(uint32_t count)
+{
+    uint8_t payload[sizeof(count)];
+
+    dkv_assert(count > 0 && count <= KV_EXPIRE_MAX);
+    put_u32(payload, count);
+    return kv_command_encode_payload(KV_OP_SWEEP, (struct dkv_slice){payload, sizeof(payload)});
+}
+
+uint32_t kv_sweep_count(const struct kv_command *sweep)
+{
+    dkv_assert(sweep->op == KV_OP_SWEEP);
+    return get_u32(sweep->payload.data);
+}
+
 struct kv_downtime kv_shorten_downtime(const struct kv_command *shorten)
 {
     const uint8_t *at = shorten->payload.data;
@@ -115,7 +137,7 @@ static struct dkv_slice timers_of(const struct kv_command *command)
 {
     size_t head = command->op == KV_OP_SHORTEN ? min_u64(DOWNTIME_BYTES, command->payload.len) : 0;
 
-    dkv_assert(kv_op_ends_timers(command->op));
+    dkv_assert(kv_op_lists_timers(command->op));
     return (struct dkv_slice){(const uint8_t *)command->payload.data + head,
                               command->payload.len - head};
 }
@@ -150,6 +172,9 @@ bool kv_timer_payload_is_valid(enum kv_op op, struct dkv_slice payload)
 
     if (op == KV_OP_TICK)
         return payload.len == 8 && kv_tick_elapsed_ms(&command) <= KV_TTL_MS_MAX;
+    if (op == KV_OP_SWEEP)
+        return payload.len == sizeof(uint32_t) && kv_sweep_count(&command) > 0 &&
+               kv_sweep_count(&command) <= KV_EXPIRE_MAX;
     if (op == KV_OP_RENEW) {
         for (size_t i = 0; kv_renew_at(&command, i, &renewal); i++) {
             if (renewal.extra_ms > KV_TTL_MS_MAX)
@@ -158,7 +183,7 @@ bool kv_timer_payload_is_valid(enum kv_op op, struct dkv_slice payload)
         return is_list(payload, RENEWAL_BYTES, KV_RENEW_MAX);
     }
     for (size_t i = 0; kv_expire_at(&command, i, &timer); i++) {
-        if (!timer_is_valid(&timer) || (op == KV_OP_SHORTEN && timer.kind != KV_TIMER_LEASE))
+        if (!timer_is_valid(&timer) || (op != KV_OP_EXPIRE && timer.kind != KV_TIMER_LEASE))
             return false;
     }
     return is_list(timers_of(&command), TIMER_BYTES, KV_EXPIRE_MAX);
@@ -170,7 +195,8 @@ struct kv_deadline kv_deadline_of_lease(const struct kv_lease *lease)
                                 .deadline_ms = lease->deadline_ms,
                                 .ttl_ms = lease->ttl_ms,
                                 .owner = lease->owner,
-                                .use = lease->use};
+                                .use = lease->use,
+                                .clock = lease->clock};
 }
 
 void kv_deadlines_add(struct kv_deadlines *deadlines, const struct kv_deadline *deadline)
@@ -182,6 +208,8 @@ void kv_deadlines_add(struct kv_deadlines *deadlines, const struct kv_deadline *
     memcpy(at, &deadline->timer, TIMER_BYTES);
     put_u64(at + TIMER_BYTES, deadline->deadline_ms);
     put_u64(at + TIMER_BYTES + 8, deadline->ttl_ms);
+    at[DEADLINE_BYTES - 4] = deadline->has_expired;
+    at[DEADLINE_BYTES - 3] = (uint8_t)deadline->clock;
     at[DEADLINE_BYTES - 2] = (uint8_t)deadline->use;
     at[DEADLINE_BYTES - 1] = (uint8_t)deadline->owner.len;
     if (deadline->owner.len > 0)
@@ -201,6 +229,8 @@ bool kv_deadlines_next(const struct kv_deadlines *deadlines, size_t *offset,
     memcpy(&deadline_out->timer, at, TIMER_BYTES);
     deadline_out->deadline_ms = get_u64(at + TIMER_BYTES);
     deadline_out->ttl_ms = get_u64(at + TIMER_BYTES + 8);
+    deadline_out->has_expired = at[DEADLINE_BYTES - 4] != 0;
+    deadline_out->clock = (enum kv_lease_clock)at[DEADLINE_BYTES - 3];
     deadline_out->use = (enum kv_lease_use)at[DEADLINE_BYTES - 2];
     deadline_out->owner = (struct dkv_slice){at + DEADLINE_BYTES, at[DEADLINE_BYTES - 1]};
     *offset += DEADLINE_BYTES + deadline_out->owner.len;

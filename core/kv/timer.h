@@ -4,9 +4,11 @@
  *   RENEW   { u64 lease | u64 extra_ms }+
  *   EXPIRE  { u8 kind | id[16] }+
  *   SHORTEN u64 downtime_ms | u64 revision | { u8 kind | id[16] }+
+ *   CONVERT { u8 kind | id[16] }+
+ *   SWEEP   u32 count
  *
- * A timer is a record with a deadline: a lease or a receipt.  It exists until an EXPIRE ends it,
- * and is due when kv_state.clock_ms is above deadline_ms: the clock is rounded down. */
+ * A timer is a record with a deadline: a lease or a receipt.  It exists until an EXPIRE or a
+ * SWEEP ends it, and is due when its clock is above deadline_ms: clocks are rounded down. */
 #ifndef KV_TIMER_H
 #define KV_TIMER_H
 
@@ -28,7 +30,8 @@ struct kv_timer kv_timer_of_receipt(const uint8_t name[KV_TIMER_ID_BYTES]);
 uint64_t kv_timer_lease(const struct kv_timer *timer);
 
 /* The deadline becomes clock + TTL + extra_ms, unless it is later already.  A lease that does not
- * exist is skipped.  The machine does not check the owner. */
+ * exist or has expired is skipped.  So is an undecided one after any downtime, with
+ * KV_OUTCOME_PARTIAL.  The machine does not check the owner. */
 struct kv_renewal {
     uint64_t lease;
     uint64_t extra_ms; /* at most KV_TTL_MS_MAX, as elapsed_ms is */
@@ -44,7 +47,12 @@ struct kv_downtime {
 
 static inline bool kv_op_ends_timers(unsigned op)
 {
-    return op == KV_OP_EXPIRE || op == KV_OP_SHORTEN;
+    return op == KV_OP_EXPIRE || op == KV_OP_SHORTEN || op == KV_OP_SWEEP;
+}
+
+static inline bool kv_op_lists_timers(unsigned op)
+{
+    return op == KV_OP_EXPIRE || op == KV_OP_SHORTEN || op == KV_OP_CONVERT;
 }
 
 /* Each gives a blob with one reference, or NULL when memory is out.  count is at least 1.
@@ -56,23 +64,31 @@ struct blob *kv_renew_encode(const struct kv_renewal *renewals, size_t count);
 struct blob *kv_expire_encode(const struct kv_timer *timers, size_t count);
 struct blob *kv_shorten_encode(struct kv_downtime downtime, const struct kv_timer *leases,
                                size_t count);
+/* CONVERT puts undecided leases on their clocks, and skips those beyond the limits of an entry. */
+struct blob *kv_convert_encode(const struct kv_timer *leases, size_t count);
+/* SWEEP is an EXPIRE of the first leases in the queue of the TTL clock, KV_EXPIRE_MAX at most. */
+struct blob *kv_sweep_encode(uint32_t count);
 
 /* These read a command that kv_command_decode has accepted; false beyond the last member. */
 uint64_t kv_tick_elapsed_ms(const struct kv_command *tick);
 bool kv_renew_at(const struct kv_command *renew, size_t i, struct kv_renewal *renewal_out);
 struct kv_downtime kv_shorten_downtime(const struct kv_command *shorten);
-/* It reads a SHORTEN too. */
+uint32_t kv_sweep_count(const struct kv_command *sweep);
+/* It reads every op of kv_op_lists_timers. */
 bool kv_expire_at(const struct kv_command *expire, size_t i, struct kv_timer *timer_out);
 
 /* For kv_command_decode. */
 bool kv_timer_payload_is_valid(enum kv_op op, struct dkv_slice payload);
 
+/* Of a lease on the TTL clock, only its conversion, its renewals and its end are reported. */
 struct kv_deadline {
     struct kv_timer timer;
-    uint64_t deadline_ms;   /* 0: the timer has ended */
-    uint64_t ttl_ms;        /* of a lease that exists */
-    struct dkv_slice owner; /* likewise; borrowed from the report */
-    enum kv_lease_use use;  /* likewise */
+    bool has_expired;          /* A lease has ended behind the TTL clock. */
+    uint64_t deadline_ms;      /* 0: the timer has ended */
+    uint64_t ttl_ms;           /* of a lease that exists */
+    struct dkv_slice owner;    /* likewise; borrowed from the report */
+    enum kv_lease_use use;     /* likewise */
+    enum kv_lease_clock clock; /* likewise */
 };
 
 struct kv_deadline kv_deadline_of_lease(const struct kv_lease *lease); /* borrows its owner */

@@ -81,6 +81,12 @@ static const struct kv_write *take_write(struct kv_txn_run *run)
     return write;
 }
 
+/* A delete of a range takes expired keys along, or each of its steps would pass them again. */
+static bool gives_expired(const struct kv_source_read *read)
+{
+    return read->op != NULL && read->op->kind == KV_TXN_DELETE && read->range->kind != KV_RANGE_KEY;
+}
+
 int pass__next(struct kv_txn_run *run, struct dkv_slice *key_out, struct kv_record *record_out)
 {
     struct kv_txn_pass *pass = &run->pass;
@@ -100,7 +106,10 @@ int pass__next(struct kv_txn_run *run, struct dkv_slice *key_out, struct kv_reco
             pass->has_record = false;
             *key_out = pass->key;
             *record_out = pass->record;
-            exists = !pass->sees_writes || !run__is_revoked(run, record_out->lease);
+            exists = record_out->is_expired
+                         ? gives_expired(&pass->read)
+                         : !pass->sees_writes || !run__is_revoked(run, record_out->lease);
+            run->needs_clock |= record_out->is_expired;
         } else {
             return DKV_ENOENT;
         }

@@ -24,7 +24,8 @@ static struct kv_write *add_write(struct kv_txn_run *run, struct dkv_slice key,
     *write = (struct kv_write){.key = key, .existed = old != NULL};
     if (old != NULL) {
         write->old_record = write->record = *old;
-        write->exists = !run__is_revoked(run, old->lease);
+        write->exists = !old->is_expired && !run__is_revoked(run, old->lease);
+        run->needs_clock |= old->is_expired;
     }
     run->old_bytes += size;
     return write;
@@ -100,10 +101,11 @@ static bool get_record(struct kv_txn_run *run, struct dkv_slice key, struct kv_r
     return true;
 }
 
-/* Only its record tells whether a key has gone with a revoked lease. */
+/* Only its record tells whether a key has expired, or has gone with a revoked lease. */
 static bool can_source_count(const struct kv_txn_run *run, const struct kv_txn_op *op)
 {
-    return run->count != NULL && op->range.kind != KV_RANGE_KEY && !run->has_revoked;
+    return run->count != NULL && op->range.kind != KV_RANGE_KEY && !run->has_revoked &&
+           run->source->expired_before_ms == 0;
 }
 
 /* The source's count of the whole range, corrected by the writes so far. */
@@ -162,11 +164,11 @@ static bool delete_record(struct kv_txn_run *run, struct dkv_slice key,
         /* The write was inserted at the merge position. */
         run->pass.next_write++;
     }
-    if (run->op->flags & KV_OP_PREVIOUS)
+    if ((run->op->flags & KV_OP_PREVIOUS) && !record->is_expired)
         (void)show(run, key, record);
     write->exists = false;
     kv_effects_add_step(run->effects, write);
-    run->op_result.count++;
+    run->op_result.count += !record->is_expired;
     return true;
 }
 
@@ -194,16 +196,19 @@ static int check_lease(struct kv_txn_run *run, uint64_t id)
 {
     const struct kv_txn *txn = run->txn;
     struct kv_source *source = run->source;
-    const struct kv_lease *lease;
+    struct kv_lease lease;
+    int status;
 
     if (run__is_revoked(run, id))
         return run__refuse(run, KV_OUTCOME_NO_LEASE);
     if (source->lease == NULL || kv_effects_have(run->effects, KV_TXN_GRANT, id))
         return DKV_OK;
-    lease = source->lease(source, id);
-    if (lease == NULL)
+    status = source->lease(source, id, &lease);
+    if (status != DKV_OK && status != DKV_ENOENT)
+        return status;
+    if (status == DKV_ENOENT || kv_lease_is_expired(&lease, source->expired_before_ms))
         return run__refuse(run, KV_OUTCOME_NO_LEASE);
-    if (!kv_lease_allows(lease->owner, txn->caller, txn->flags & KV_TXN_ADMIN))
+    if (!kv_lease_allows(lease.owner, txn->caller, txn->flags & KV_TXN_ADMIN))
         return run__refuse(run, KV_OUTCOME_NOT_OWNER);
     return DKV_OK;
 }
@@ -306,9 +311,12 @@ static int run_add(struct kv_txn_run *run, const struct kv_txn_op *op)
 static int run_grant(struct kv_txn_run *run, const struct kv_txn_op *op)
 {
     struct kv_source *source = run->source;
+    struct kv_lease lease;
+    int status = source->lease != NULL ? source->lease(source, op->lease, &lease) : DKV_ENOENT;
 
-    if (kv_effects_have(run->effects, KV_TXN_GRANT, op->lease) ||
-        (source->lease != NULL && source->lease(source, op->lease) != NULL))
+    if (status != DKV_OK && status != DKV_ENOENT)
+        return status;
+    if (status == DKV_OK || kv_effects_have(run->effects, KV_TXN_GRANT, op->lease))
         return run__refuse(run, KV_OUTCOME_LEASE_EXISTS);
     return add_lease_op(run, op);
 }
@@ -339,6 +347,7 @@ static int run_op(struct kv_txn_run *run, const struct kv_txn_op *op)
 {
     switch (op->kind) {
     case KV_TXN_GET:
+        run->needs_clock = true;
         return run->visitor != NULL ? run_get(run, op) : DKV_OK;
     case KV_TXN_PUT:
         return run_put(run, op);
@@ -472,8 +481,9 @@ static int plain_result(const struct kv_txn_run *run, bool succeeded, struct kv_
     if (succeeded)
         return DKV_OK;
     status = run->source->get(run->source, &(struct kv_source_read){.range = &op->range}, &record);
-    *result_out = (struct kv_result){.outcome = KV_OUTCOME_CONDITION,
-                                     .revision = status == DKV_OK ? record.revision : 0};
+    *result_out = (struct kv_result){.outcome = KV_OUTCOME_CONDITION};
+    if (status == DKV_OK && !record.is_expired)
+        result_out->revision = record.revision;
     return status == DKV_ENOENT ? DKV_OK : status;
 }
 
@@ -489,8 +499,11 @@ static int evaluate(struct kv_txn_run *run, struct kv_result *result_out)
     succeeded = kv_txn_run_succeeds(run);
     if (txn->flags & KV_TXN_PLAIN)
         return plain_result(run, succeeded, result_out);
-    for (size_t i = 0; i < run->effects->write_count; i++)
-        deleted += run->effects->writes[i].existed && !run->effects->writes[i].exists;
+    for (size_t i = 0; i < run->effects->write_count; i++) {
+        const struct kv_write *write = &run->effects->writes[i];
+
+        deleted += write->existed && !write->old_record.is_expired && !write->exists;
+    }
     outcome = succeeded ? KV_OUTCOME_SUCCEEDED : KV_OUTCOME_ELSE;
     if (run->is_partial)
         outcome = KV_OUTCOME_PARTIAL;
@@ -525,6 +538,10 @@ int kv_txn_run(struct kv_txn_run *run, struct kv_result *result_out)
     if (status == DKV_OK && run->has_added) {
         result_out->outcome |= KV_RESULT_HAS_NUMBER;
         result_out->number = run->last_sum;
+    }
+    if (status == DKV_OK && run->needs_clock && run->source->expired_before_ms != 0) {
+        result_out->outcome |= KV_RESULT_HAS_CLOCK;
+        result_out->expired_before_ms = run->source->expired_before_ms;
     }
     if (status == KV_EREFUSED) {
         dkv_assert(run->refusal >= KV_OUTCOME_REQUIRE);

@@ -35,9 +35,11 @@ struct kv_source {
     /* The next user's key of that range in ascending order: DKV_OK, or DKV_ENOENT at its end. */
     int (*next)(struct kv_source *source, const struct kv_source_read *read,
                 struct dkv_slice *key_out, struct kv_record *record_out);
-    /* The lease, or NULL if there is none.  Only the machine sets it: without it no lease is
-     * checked, which is right for a transaction that the machine has accepted. */
-    const struct kv_lease *(*lease)(struct kv_source *source, uint64_t id);
+    /* The lease, even if it has expired: DKV_OK or DKV_ENOENT.  Only the machine sets it: without it
+     * no lease is checked, which is right for a transaction that the machine has accepted. */
+    int (*lease)(struct kv_source *source, uint64_t id, struct kv_lease *lease_out);
+    /* As in kv_lease_is_expired.  The source gives expired records too, with is_expired set. */
+    uint64_t expired_before_ms;
 };
 
 struct kv_op_result {
@@ -65,8 +67,8 @@ struct kv_txn_visitor {
 /* What a transaction does to one key.  It may create a key and delete it again. */
 struct kv_write {
     struct dkv_slice key;
-    bool existed, exists;
-    uint32_t last_step; /* in kv_effects.steps */
+    bool existed, exists; /* A key has existed even if old_record.is_expired. */
+    uint32_t last_step;   /* in kv_effects.steps */
     struct kv_record old_record, record;
 };
 
@@ -139,6 +141,7 @@ struct kv_txn_run {
     size_t old_bytes;             /* of the writes, against KV_CHANGE_BYTES_MAX */
     int64_t last_sum;
     bool has_revoked, is_partial, has_added;
+    bool needs_clock; /* It has met an expired key, or has skipped a get that could. */
     enum kv_txn_outcome refusal;
 };
 

@@ -11,6 +11,8 @@
 enum {
     MESSAGE_BYTES = 256 << 10,
     FIRST_SEGMENT_BYTES = 4 << 20,
+    /* An inline lease has its key besides. */
+    LEASE_RECORD_BYTES = KV_RECORD_HEADER_BYTES + KV_LEASE_VALUE_BYTES_MAX - KV_KEY_BYTES_MAX,
     HEADERS_BYTES = 1024 /* more than those of any command or message */
 };
 
@@ -81,6 +83,13 @@ static void fit_to_store(struct size_limits *limits, const struct dkv_store *sto
         if (has_transactions)
             limits->value_max = (uint32_t)store->value_max - KV_STORED_VALUE_EXTRA;
     }
+    if (!holds(store->value_max, limits->key_max + LEASE_RECORD_BYTES)) {
+        limits->storage_shortfall =
+            "leases need values of 297 bytes more than cluster.key_max; choose another storage "
+            "plugin, or stop all nodes and lower that setting";
+        if (has_transactions)
+            limits->key_max = (uint32_t)store->value_max - LEASE_RECORD_BYTES;
+    }
     if (limits->storage_shortfall != NULL && !has_transactions)
         limits->entry_version = KV_WITHOUT_LEASES;
 }
@@ -89,7 +98,8 @@ static void fit_capacity(struct size_limits *limits, const struct dkv_store *sto
 {
     bool is_short = limits->storage_shortfall != NULL;
 
-    if (is_short || !holds(store->key_max, limits->key_capacity + KV_STORED_KEY_EXTRA))
+    if (is_short || !holds(store->key_max, limits->key_capacity + KV_STORED_KEY_EXTRA) ||
+        !holds(store->value_max, limits->key_capacity + LEASE_RECORD_BYTES))
         limits->key_capacity = limits->key_max;
     if (is_short || !holds(store->value_max, limits->value_capacity + KV_STORED_VALUE_EXTRA))
         limits->value_capacity = limits->value_max;

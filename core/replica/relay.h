@@ -24,18 +24,19 @@ struct relay_result {
     int32_t status; /* of struct request: DKV_OK, DKV_EUNAVAIL, ... */
     uint32_t outcome;
     uint64_t revision;
-    int64_t number; /* with KV_RESULT_HAS_NUMBER */
+    int64_t number;             /* with KV_RESULT_HAS_NUMBER */
+    uint64_t expired_before_ms; /* with KV_RESULT_HAS_CLOCK */
 };
 
-/* A frame consists of records of this size, and may be cut between any two.  A result with a number
- * has two, of which the first holds the number.  Only members that forward adds get such results. */
+/* A frame consists of records of this size, and may be cut between any two.  A result's number
+ * and its clock each precede it in a record of their own, which only members that know them get. */
 enum { RELAY_RESULT_BYTES = 24 };
 
 void relay_write_encode(struct buf *to, const struct relay_write *write);
 /* The next one; false at the end or when the rest makes no sense (d->failed). */
 bool relay_write_next(struct decoder *d, struct relay_write *write_out);
 void relay_result_encode(struct buf *to, const struct relay_result *result);
-/* A result that has lost its number is given as DKV_EUNCERTAIN. */
+/* A result that has lost its number or its clock is given as DKV_EUNCERTAIN. */
 bool relay_result_next(struct decoder *d, struct relay_result *result_out);
 
 /* --- FRAME_NODE_INFO --- */

@@ -157,7 +157,8 @@ static void check_pools(struct listing *l)
 
 static void check_leases(struct listing *l)
 {
-    if (is_almost_full(l->view->leases + l->view->receipts, l->stats->deadlines_max))
+    if (is_almost_full(l->view->leases - l->view->inline_leases + l->view->receipts,
+                       l->stats->deadlines_max))
         add(l, "Leases and idempotency keys take over 80%% of cluster.max_deadlines, beyond which "
                "new ones are refused. See `dkvctl lease list`.");
 }

@@ -15,7 +15,8 @@ static inline bool kv_states_are_equal(const struct kv_state *a, const struct kv
            SAME(version_5_since) && SAME(purged) && SAME(needs_version_6) &&
            SAME(version_7_since_ms) && SAME(key_revision) && SAME(needs_version_8) &&
            SAME(needs_version_9) && SAME(downtime_ms) && SAME(readings.ttl_clock_ms) &&
-           SAME(readings.count) && SAME(record_bytes);
+           SAME(readings.count) && SAME(inline_leases) && SAME(first_deadline_ms) &&
+           SAME(record_bytes);
 #undef SAME
 }
 

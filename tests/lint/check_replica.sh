@@ -23,7 +23,7 @@ xargs -r awk '
     FILENAME == "core/replica/apply.c" && name ~ /^(batch_applied|apply__content_replaced)$/ { next }
     {
         line = " " $0 " "
-        gsub(/kv_state_(mark|revision)\(&r->state\)/, "", line)
+        gsub(/kv_state_(mark|revision|loaded_leases)\(&r->state\)/, "", line)
         gsub(/[a-z_]+->replica->/, "r->", line)
         gsub(/replica->/, "r->", line)
         if (line ~ /[^a-z_]r->state(\.[a-z_]+)? *([-+|&^*]?=[^=]|\+\+|--)/ ||

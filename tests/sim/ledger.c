@@ -337,6 +337,8 @@ void ledger_apply(struct world *w, struct node *n, const struct kv_batch *batch)
             r->time_ms = take_time(l, e);
             /* A unit test writes any keys and commands, so the first node sets the measure. */
             r->result = w->hand == NULL ? judge(w, n->number, e) : *result;
+            w->model->has_version_9 |= e->type == RAFT_ENTRY_DATA &&
+                                       kv_command_version(e->data, e->len) >= KV_COMMAND_VERSION_9;
             l->applied = e->index;
             apply_restores(w, n->number);
         }
@@ -346,7 +348,8 @@ void ledger_apply(struct world *w, struct node *n, const struct kv_batch *batch)
         if (world_checks(w, CHECK_CONTENT))
             model_check_sum(n, e->index, &r->result, result);
         if (world_checks(w, CHECK_CONTENT) &&
-            (r->result.outcome != result->outcome || r->result.revision != result->revision))
+            (((r->result.outcome ^ result->outcome) & ~KV_RESULT_HAS_CLOCK) != 0 ||
+             r->result.revision != result->revision))
             world_fail(
                 w, n->number, "I-21: entry %llu ends with %u and revision %llu, not %u and %llu",
                 (unsigned long long)e->index, result->outcome, (unsigned long long)result->revision,

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 
 #define U(x) ((unsigned long long)(x))
 
@@ -87,6 +88,41 @@ bool model_judges(const struct kv_command *command)
 
 /* --- timers --- */
 
+static uint64_t clock_of(const struct model *m, enum kv_lease_clock clock)
+{
+    return m->clock_ms + (clock == KV_CLOCK_TTL ? m->downtime_ms : 0);
+}
+
+bool model_lease_is_expired(const struct model *m, uint64_t id)
+{
+    const struct model_request *of = &m->requests[id];
+
+    return of->lease.exists && of->clock == KV_CLOCK_TTL &&
+           of->lease.deadline_ms < clock_of(m, KV_CLOCK_TTL);
+}
+
+bool model_key_is_expired(const struct model *m, const struct model_key *key)
+{
+    const struct model_request *of = &m->requests[key->lease];
+
+    if (key->lease == 0 || of->clock != KV_CLOCK_UNDECIDED)
+        return model_lease_is_expired(m, key->lease);
+    return m->has_version_9 && !key->is_lock && key->created <= of->lease.begun &&
+           of->lease.deadline_ms < clock_of(m, KV_CLOCK_TTL);
+}
+
+/* An undecided lease belongs on the TTL clock unless it holds a lock. */
+static enum kv_lease_clock decided_clock(const struct step *s, uint64_t id)
+{
+    if (s->world->model->requests[id].clock != KV_CLOCK_UNDECIDED)
+        return s->world->model->requests[id].clock;
+    for (uint32_t i = 0; i < MODEL_KEYS; i++) {
+        if (s->after.keys[i].lease == id && s->after.keys[i].is_lock)
+            return KV_CLOCK_LEASE;
+    }
+    return KV_CLOCK_TTL;
+}
+
 static void check_promise(struct world *w, uint32_t node, const struct model_timer *timer,
                           uint64_t number)
 {
@@ -165,8 +201,23 @@ static void expire(struct step *s, const struct kv_timer *named)
         return;
     timer =
         named->kind == KV_TIMER_LEASE ? &m->requests[number].lease : &m->requests[number].receipt;
-    if (timer->exists && timer->deadline_ms < m->clock_ms)
+    if (timer->exists &&
+        timer->deadline_ms <
+            clock_of(m, named->kind == KV_TIMER_LEASE ? decided_clock(s, number) : KV_CLOCK_LEASE))
         end_timer(s, timer, number);
+}
+
+/* The model has far fewer leases than a SWEEP may end. */
+static void sweep(struct step *s)
+{
+    struct model *m = s->world->model;
+
+    for (uint32_t i = 0; i < MODEL_KEYS; i++) {
+        uint64_t id = s->after.keys[i].lease;
+
+        if (model_lease_is_expired(m, id))
+            end_timer(s, &m->requests[id].lease, id);
+    }
 }
 
 static void shorten(struct step *s, uint64_t id, struct kv_downtime downtime)
@@ -174,29 +225,33 @@ static void shorten(struct step *s, uint64_t id, struct kv_downtime downtime)
     struct model *m = s->world->model;
     struct model_timer *lease = &m->requests[id].lease;
 
-    if (!lease->exists || !m->requests[id].ends_when_empty || lease->written > downtime.revision)
+    if (!lease->exists || m->requests[id].clock != KV_CLOCK_UNDECIDED ||
+        lease->written > downtime.revision)
         return;
     lease->written = s->after.revision;
-    for (uint32_t i = 0; i < MODEL_KEYS; i++) {
-        if (s->after.keys[i].lease == id && s->after.keys[i].is_lock)
-            return;
-    }
+    if (decided_clock(s, id) == KV_CLOCK_LEASE)
+        return;
     if (lease->deadline_ms >= m->clock_ms + downtime.ms && lease->deadline_ms > downtime.ms)
         lease->deadline_ms -= downtime.ms;
     else
         end_timer(s, lease, id);
 }
 
-static void renew(struct step *s, const struct kv_renewal *renewal)
+/* False: the lease has to be converted first. */
+static bool renew(struct step *s, const struct kv_renewal *renewal)
 {
     const struct model *m = s->world->model;
     struct model_request *of = &m->requests[renewal->lease];
-    uint64_t deadline_ms = m->clock_ms + of->ttl_ms + renewal->extra_ms;
+    uint64_t deadline_ms = clock_of(m, of->clock) + of->ttl_ms + renewal->extra_ms;
 
-    if (!of->lease.exists || deadline_ms <= of->lease.deadline_ms)
-        return;
+    if (of->lease.exists && of->clock == KV_CLOCK_UNDECIDED && m->downtime_ms != 0)
+        return false;
+    if (!of->lease.exists || model_lease_is_expired(m, renewal->lease) ||
+        deadline_ms <= of->lease.deadline_ms)
+        return true;
     of->lease.deadline_ms = deadline_ms;
     of->lease.written = s->after.revision;
+    return true;
 }
 
 /* --- transactions --- */
@@ -208,6 +263,10 @@ static void grant(struct step *s, const struct kv_txn *txn, const struct kv_txn_
     begin_timer(s, &of->lease, op->lease, op->ttl_ms);
     of->ttl_ms = op->ttl_ms;
     of->ends_when_empty = (op->flags & KV_GRANT_UNTIL_EMPTY) != 0;
+    of->clock = of->ends_when_empty && !kv_txn_takes_lock(txn) ? KV_CLOCK_TTL : KV_CLOCK_LEASE;
+    if (of->ends_when_empty && !s->world->model->has_version_9)
+        of->clock = KV_CLOCK_UNDECIDED;
+    of->lease.deadline_ms = clock_of(s->world->model, of->clock) + op->ttl_ms;
     of->owner = txn->caller.len == 0 ? 0 : *(const uint8_t *)txn->caller.data;
     s->world->model->leases++;
 }
@@ -224,19 +283,39 @@ static void end_if_empty(struct step *s, uint64_t id)
         end_lease(s, id);
 }
 
-static void commit(struct step *s, const struct model_run *run)
+/* An expired key stays stored until it is written or its lease ends. */
+static void commit(struct step *s, const struct model_run *run, struct kv_result *result)
 {
+    const struct model *m = s->world->model;
+    const struct model_version stored = s->after;
+
     s->after = run->after;
+    for (uint32_t i = 0; i < MODEL_KEYS; i++) {
+        if (!model_key_is_expired(m, &stored.keys[i]) || (run->written >> i & 1))
+            continue;
+        s->after.keys[i] = stored.keys[i];
+        if (stored.keys[i].lease == run->revoked && !(run->txn->flags & KV_TXN_PLAIN))
+            result->outcome += 1u << KV_RESULT_DELETED_SHIFT;
+    }
     if (run->grant != NULL)
         grant(s, run->txn, run->grant);
     if (run->revoked != 0)
         end_lease(s, run->revoked);
     for (uint32_t i = 0; i < MODEL_KEYS; i++)
-        end_if_empty(s, run->before->keys[i].lease);
+        end_if_empty(s, stored.keys[i].lease);
     if (run->grant != NULL)
         end_if_empty(s, run->grant->lease);
     s->world->model->has_added |= run->has_added;
     s->world->totals.adds += run->has_added;
+}
+
+static struct model_version without_expired(const struct model *m, struct model_version version)
+{
+    for (uint32_t i = 0; i < MODEL_KEYS; i++) {
+        if (model_key_is_expired(m, &version.keys[i]))
+            version.keys[i] = (struct model_key){0};
+    }
+    return version;
 }
 
 static struct kv_result apply_txn(struct step *s, const struct kv_txn *txn)
@@ -244,8 +323,8 @@ static struct kv_result apply_txn(struct step *s, const struct kv_txn *txn)
     struct model *m = s->world->model;
     uint64_t number = (txn->flags & KV_TXN_RECEIPT) != 0 ? get_u64(txn->receipt_name) : 0;
     struct model_request *of = &m->requests[number];
-    struct model_run run = {
-        .model = m, .txn = txn, .before = &m->versions[m->versions_count - 1], .after = s->after};
+    const struct model_version visible = without_expired(m, s->after);
+    struct model_run run = {.model = m, .txn = txn, .before = &visible, .after = visible};
     struct kv_result result;
 
     if (of->receipt.exists && of->receipt_request != txn->receipt_request[0])
@@ -258,7 +337,7 @@ static struct kv_result apply_txn(struct step *s, const struct kv_txn *txn)
     }
     result = model_run_txn(&run);
     if (kv_result_outcome(&result) < KV_OUTCOME_REQUIRE)
-        commit(s, &run);
+        commit(s, &run, &result);
     if (number != 0 &&
         (kv_result_outcome(&result) <= KV_OUTCOME_REQUIRE || kv_result_has_member(&result))) {
         begin_timer(s, &of->receipt, number, txn->receipt_ttl_ms);
@@ -305,11 +384,34 @@ static uint32_t compact(struct step *s, uint64_t revision)
     return KV_OUTCOME_SUCCEEDED;
 }
 
+static uint32_t apply_to_timers(struct step *s, const struct kv_command *command)
+{
+    uint32_t outcome = KV_OUTCOME_SUCCEEDED;
+    struct kv_renewal renewal;
+    struct kv_timer timer;
+
+    for (size_t i = 0; command->op == KV_OP_RENEW && kv_renew_at(command, i, &renewal); i++) {
+        if (is_known(s->world, renewal.lease) && !renew(s, &renewal))
+            outcome = KV_OUTCOME_PARTIAL;
+    }
+    for (size_t i = 0; kv_op_lists_timers(command->op) && kv_expire_at(command, i, &timer); i++) {
+        uint64_t id = get_u64(timer.id);
+
+        if (command->op == KV_OP_EXPIRE)
+            expire(s, &timer);
+        else if (is_known(s->world, id) && command->op == KV_OP_SHORTEN)
+            shorten(s, id, kv_shorten_downtime(command));
+        else if (is_known(s->world, id))
+            s->world->model->requests[id].clock = decided_clock(s, id);
+    }
+    if (command->op == KV_OP_SWEEP)
+        sweep(s);
+    return outcome;
+}
+
 static struct kv_result apply(struct step *s, const struct kv_command *command)
 {
     struct model *m = s->world->model;
-    struct kv_renewal renewal;
-    struct kv_timer timer;
 
     if (command->op == KV_OP_PUT || command->op == KV_OP_DELETE)
         return apply_plain(s, command);
@@ -324,17 +426,10 @@ static struct kv_result apply(struct step *s, const struct kv_command *command)
         m->clock_ms += kv_tick_elapsed_ms(command);
         m->ticked_us = s->world->now_us;
     }
-    for (size_t i = 0; command->op == KV_OP_RENEW && kv_renew_at(command, i, &renewal); i++) {
-        if (is_known(s->world, renewal.lease))
-            renew(s, &renewal);
-    }
-    for (size_t i = 0; command->op == KV_OP_EXPIRE && kv_expire_at(command, i, &timer); i++)
-        expire(s, &timer);
-    for (size_t i = 0; command->op == KV_OP_SHORTEN && kv_expire_at(command, i, &timer); i++) {
-        if (is_known(s->world, kv_timer_lease(&timer)))
-            shorten(s, kv_timer_lease(&timer), kv_shorten_downtime(command));
-    }
-    return (struct kv_result){.outcome = KV_OUTCOME_SUCCEEDED, .revision = s->after.revision};
+    if (command->op == KV_OP_DOWNTIME)
+        m->downtime_ms = max_u64(m->downtime_ms, get_u64(command->payload.data));
+    return (struct kv_result){.outcome = apply_to_timers(s, command),
+                              .revision = s->after.revision};
 }
 
 struct kv_result model_apply(struct world *w, uint32_t node, const struct kv_command *command,
@@ -383,5 +478,7 @@ void model_restore(struct world *w, const struct restored *content)
         drop_timer(&m->requests[i].receipt, content->revision);
     }
     m->clock_ms = content->clock_ms;
+    m->downtime_ms = 0;
+    m->has_version_9 = content->has_version_9;
     m->compacted = m->leases = m->receipts = 0;
 }

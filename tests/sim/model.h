@@ -40,6 +40,7 @@ struct model_request {
     struct model_timer lease, receipt;
     uint64_t ttl_ms;
     bool ends_when_empty;
+    enum kv_lease_clock clock;
     uint8_t owner;           /* 0: none */
     uint8_t receipt_request; /* the first byte of that hash */
     struct kv_result result; /* in the receipt */
@@ -50,9 +51,9 @@ struct model {
     uint64_t requests_count, requests_max;
     struct model_version *versions; /* there is at least one */
     size_t versions_count, versions_max;
-    uint64_t clock_ms, compacted, leases, receipts;
+    uint64_t clock_ms, downtime_ms, compacted, leases, receipts;
     uint64_t ticked_us; /* the world's time of the last TICK */
-    bool has_added;
+    bool has_added, has_version_9;
 };
 
 /* model.c */
@@ -63,6 +64,9 @@ uint64_t model_new_request(struct world *w);
 uint64_t model_now_us(const struct world *w);
 const struct model_version *model_version_at(const struct world *w, uint64_t revision);
 struct dkv_slice model_key_name(uint32_t key);
+/* By the TTL clock after the last entry.  Such a lease or key is still stored. */
+bool model_lease_is_expired(const struct model *m, uint64_t id);
+bool model_key_is_expired(const struct model *m, const struct model_key *key);
 bool model_judges(const struct kv_command *command);
 /* The next entry of the log; returns the result that it must have. */
 struct kv_result model_apply(struct world *w, uint32_t node, const struct kv_command *command,
@@ -76,8 +80,9 @@ void model_promise(struct world *w, uint32_t node, uint64_t lease, uint64_t unti
 struct model_run {
     const struct model *model;
     const struct kv_txn *txn;
-    const struct model_version *before;
+    const struct model_version *before; /* without the expired keys */
     struct model_version after;
+    uint32_t written; /* a bit for each key that is stored, or in the range of a delete */
     const struct kv_txn_op *grant; /* clients put at most one of each into a transaction */
     uint64_t revoked;
     uint32_t member; /* the outermost operation that runs, counted as by kv_result_member */

@@ -47,7 +47,8 @@ void model_check_node(struct node *n, const struct kv_state *state)
     for (uint32_t key = 0; key < MODEL_KEYS; key++)
         model_check_key(n, "L-3: the storage differs", key, kv_state_revision(state),
                         model_read_stored(n, key, &record) ? &record : NULL);
-    if (state->clock_ms != m->clock_ms || state->compacted != m->compacted ||
+    if (state->clock_ms != m->clock_ms || state->downtime_ms != m->downtime_ms ||
+        state->compacted != m->compacted ||
         (n->world->key_changes == NULL &&
          (state->leases != m->leases || state->receipts != m->receipts)))
         world_fail(n->world, n->number,

@@ -81,7 +81,7 @@ static unsigned use_lease(const struct model_run *run, uint64_t id)
         return KV_OUTCOME_NO_LEASE;
     if (run->grant != NULL && run->grant->lease == id)
         return 0;
-    if (!of->lease.exists)
+    if (!of->lease.exists || model_lease_is_expired(run->model, id))
         return KV_OUTCOME_NO_LEASE;
     if (of->owner == 0 || (run->txn->flags & KV_TXN_ADMIN) != 0)
         return 0;
@@ -100,6 +100,7 @@ static void store(struct model_run *run, const struct kv_txn_op *op, struct mode
         *key = (struct model_key){.created = run->after.revision,
                                   .lease = op->lease,
                                   .is_lock = op->lease != 0 && kv_txn_takes_lock(run->txn)};
+    run->written |= 1u << (key - run->after.keys);
     key->revision = run->after.revision;
     key->changes++;
 }
@@ -167,6 +168,8 @@ static unsigned delete_keys(struct model_run *run, const struct kv_txn_op *op)
     for (uint32_t i = 0; i < MODEL_KEYS; i++) {
         if (is_revoke ? run->after.keys[i].lease == op->lease : is_in(&op->range, i))
             run->after.keys[i] = (struct model_key){0};
+        if (!is_revoke && op->range.kind != KV_RANGE_KEY && is_in(&op->range, i))
+            run->written |= 1u << i;
     }
     if (is_revoke)
         run->revoked = op->lease;

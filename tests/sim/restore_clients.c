@@ -155,6 +155,7 @@ void restore_clients_see_entry(struct node *n, const struct raft_entry *e)
     c->term = e->term;
     c->content.revision = command.revision;
     c->content.time_ms = command.time_ms;
+    c->content.has_version_9 = command.version >= KV_COMMAND_VERSION_9;
 }
 
 const struct restored *restore_clients_apply(struct world *w, raft_index index)

@@ -313,7 +313,8 @@ void txn_check_renewal(struct node *n, const struct request_renew *renewal, uint
     if (lease->lives > 1 && lease->begun > since)
         return;
     if (renewal->write.head.status == DKV_ENOENT) {
-        if (lease->exists && lease->begun <= since)
+        if (lease->exists && lease->begun <= since &&
+            !model_lease_is_expired(n->world->model, renewal->lease))
             world_fail(n->world, n->number,
                        "L-4: lease %llu exists, and a renewal does not find it", U(renewal->lease));
         return;

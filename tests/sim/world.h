@@ -314,6 +314,7 @@ struct restored {
     uint64_t put, key_revision; /* of all its keys */
     uint64_t clock_ms;
     uint64_t revision, time_ms; /* of the entry */
+    bool has_version_9;         /* likewise */
 };
 static inline bool restored_has_key(const struct restored *content, uint32_t key)
 {

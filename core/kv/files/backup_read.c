@@ -169,8 +169,10 @@ static int take_head(struct kv_backup_reader *r, struct decoder *d, struct dkv_e
 
 /* A record that the machine cannot read would stop every node after the restore. */
 static bool take_own_record(struct kv_backup_reader *r, struct dkv_slice key,
-                            struct dkv_slice value)
+                            const struct kv_record *record)
 {
+    struct dkv_slice value = record->value;
+    struct kv_queued queued;
     struct kv_attachment attachment;
     struct kv_receipt receipt;
     struct kv_lease lease;
@@ -181,8 +183,15 @@ static bool take_own_record(struct kv_backup_reader *r, struct dkv_slice key,
         r->info.has_tokens = true;
         return is_first;
     }
-    return kv_key_is_revoked(key) || kv_lease_decode(key, value, &lease) == DKV_OK ||
-           kv_attachment_decode(key, value, &attachment) == DKV_OK ||
+    if (kv_lease_decode(key, value, &lease) == DKV_OK)
+        return record->lease == 0 && (r->info.needs_version_9 || !lease.ends_when_empty ||
+                                      lease.clock == KV_CLOCK_UNDECIDED);
+    if (kv_queue_decode(key, value, &queued) == DKV_OK)
+        return r->info.needs_version_9 && record->lease == 0 &&
+               record->changes == KV_QUEUE_RECORD.changes &&
+               record->create_revision == KV_QUEUE_RECORD.create_revision &&
+               record->revision == KV_QUEUE_RECORD.revision;
+    return kv_key_is_revoked(key) || kv_attachment_decode(key, value, &attachment) == DKV_OK ||
            kv_receipt_decode(key, value, &receipt) == DKV_OK;
 }
 
@@ -199,7 +208,7 @@ static bool take_record(struct kv_backup_reader *r, struct dkv_slice stored_key,
     key = (struct dkv_slice){space + 1, stored_key.len - 1};
     r->records++;
     if (*space == KV_SPACE_OWN)
-        return take_own_record(r, key, record->value);
+        return take_own_record(r, key, record);
     r->info.keys++;
     return *space == KV_SPACE_USER && !kv_key_is_own(key);
 }

@@ -85,6 +85,9 @@ static void renew_lease(struct kv_lock_merger *m, uint64_t clock_ms)
 
     dkv_assert(status == DKV_OK);
     lease.deadline_ms = clock_ms + lease.ttl_ms;
+    /* Backups of every version can hold such a lease, and its lock keeps it on the lease clock. */
+    lease.clock = KV_CLOCK_UNDECIDED;
+    lease.key.len = 0;
     record.value = kv_lease_encode(value, &lease);
     encode(&m->records[LEASE], &record);
 }
@@ -129,6 +132,16 @@ static bool attaches_the_key(const struct kv_lock_merger *m, struct dkv_slice ke
            kv_key_compare(attachment.key, without_space(bytes_of(&m->keys[KEY]))) == 0;
 }
 
+/* The lock's lease replaces one of the same id, and has no place in the queue. */
+static bool queues_the_lease(const struct kv_lock_merger *m, struct dkv_slice key,
+                             const struct kv_record *record)
+{
+    struct kv_queued queued;
+
+    return kv_queue_decode(without_space(key), record->value, &queued) == DKV_OK &&
+           queued.lease == decoded(&m->records[KEY]).lease;
+}
+
 static int on_record(void *ctx, struct dkv_slice key, struct dkv_slice stored,
                      struct dkv_error *err)
 {
@@ -142,7 +155,8 @@ static int on_record(void *ctx, struct dkv_slice key, struct dkv_slice stored,
                              "the backup has a permanent key with the name of the lock that this "
                              "restore runs under, and would lose it; give the lock another name");
     write_lock_before(m, &key);
-    if (!is_key(m, KEY, key) && !is_key(m, LEASE, key) && !attaches_the_key(m, key, &record))
+    if (!is_key(m, KEY, key) && !is_key(m, LEASE, key) && !attaches_the_key(m, key, &record) &&
+        !queues_the_lease(m, key, &record))
         kv_backup_add(&m->writer, key, stored, &m->out);
     return DKV_OK;
 }

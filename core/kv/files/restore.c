@@ -133,9 +133,12 @@ int kv_restore_decode(const void *data, size_t len, struct kv_restore *restore_o
 
 /* --- the check before the command --- */
 
-/* Later user keys are only looked up, because the keys of a storage need not fit into memory. The
- * machine keeps leases and receipts there anyway. */
+/* Later user keys and inline leases are only looked up, because they need not fit into memory. The
+ * machine keeps other leases and receipts there anyway. */
 enum { FIRST_SLOTS = 1024, USER_KEYS_MAX = 6000000 };
+
+/* It stands in place of a name space. */
+enum { TAKES_ATTACHMENTS = 1 };
 
 static struct kv_digest hash_of(uint8_t space, struct dkv_slice key)
 {
@@ -180,6 +183,23 @@ static int contradiction(const char *what, struct dkv_error *err)
     return dkv_error_set(err, KV_BACKUP_EDAMAGED, "the backup is corrupted: %s", what);
 }
 
+/* Only a lease that is not inline may have attachments. */
+static void note_lease(struct kv_restore_check *check, struct dkv_slice key,
+                       const struct kv_lease *lease)
+{
+    uint8_t name[KV_QUEUE_KEY_BYTES];
+
+    if (lease->key.len == 0) {
+        *find_slot(check, hash_of(TAKES_ATTACHMENTS, key)) = hash_of(TAKES_ATTACHMENTS, key);
+        check->count++;
+    }
+    if (lease->clock == KV_CLOCK_TTL)
+        kv_digest_add(
+            &check->queue,
+            hash_of(KV_SPACE_OWN,
+                    kv_queue_key(name, (struct kv_queued){lease->deadline_ms, lease->id})));
+}
+
 int kv_restore_check_add(struct kv_restore_check *check, struct dkv_slice stored_key,
                          struct dkv_slice value, struct dkv_error *err)
 {
@@ -189,16 +209,21 @@ int kv_restore_check_add(struct kv_restore_check *check, struct dkv_slice stored
     bool is_attachment = kv_attachment_decode(key, value, &attachment) == DKV_OK;
     /* An attachment is noted without its lease, because a key has at most one. */
     struct kv_digest hash = is_attachment ? hash_of(0, attachment.key) : hash_of(*space, key);
-    struct kv_digest *slot;
+    struct kv_lease lease = {0};
 
+    if (kv_key_has_own_prefix(key, KV_QUEUE_PREFIX)) {
+        kv_digest_subtract(&check->queue, hash);
+        return DKV_OK;
+    }
     if (4 * check->count >= 3 * check->slots && !grow(check))
         return dkv_error_set(err, DKV_ENOMEM, "no memory to check the keys of the backup");
-    slot = find_slot(check, hash);
-    if (slot->high != 0)
+    if (find_slot(check, hash)->high != 0)
         return contradiction(is_attachment ? "a key is attached twice" : "a key occurs twice", err);
-    if (*space == KV_SPACE_USER && check->count >= USER_KEYS_MAX)
+    if (kv_lease_decode(key, value, &lease) == DKV_OK)
+        note_lease(check, key, &lease);
+    if ((*space == KV_SPACE_USER || lease.key.len > 0) && check->count >= USER_KEYS_MAX)
         return DKV_OK;
-    *slot = hash;
+    *find_slot(check, hash) = hash;
     check->count++;
     if (is_attachment)
         buf_add_u64(&check->leases, attachment.lease);
@@ -211,9 +236,11 @@ int kv_restore_check_finish(const struct kv_restore_check *check, struct dkv_err
         uint8_t name[KV_LEASE_KEY_BYTES];
         struct dkv_slice key = kv_lease_key(name, get_u64(check->leases.data + at));
 
-        if (find_slot(check, hash_of(KV_SPACE_OWN, key))->high == 0)
+        if (find_slot(check, hash_of(TAKES_ATTACHMENTS, key))->high == 0)
             return contradiction("a key is attached to a lease that it lacks", err);
     }
+    if (!kv_digest_equal(check->queue, (struct kv_digest){0}))
+        return contradiction("its queue of deadlines does not match its leases", err);
     return DKV_OK;
 }
 

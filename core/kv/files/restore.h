@@ -61,7 +61,8 @@ int kv_restore_decode(const void *data, size_t len, struct kv_restore *restore_o
 struct kv_restore_check {
     struct kv_digest *hashes; /* of the keys so far, with linear probing; zero is a free slot */
     size_t slots, count;
-    struct buf leases; /* the u64 ids that attachments name */
+    struct buf leases;      /* the u64 ids that attachments name */
+    struct kv_digest queue; /* the places that leases need, minus those that there are */
 };
 
 /* Takes a record that the reader has accepted: its key in the storage, and its value without the

@@ -14,6 +14,7 @@ struct pass {
     struct dkv_read read;
     const struct kv_salvage *salvage;
     struct kv_state stored, found, kept;
+    uint64_t ttl_clock_ms; /* at least, by the leases that were found */
     struct kv_lease_table leases;
     struct snapshot__writer *writer;
     struct kv_footprint footprint;
@@ -44,10 +45,15 @@ static int count_record(struct dkv_read *read, struct dkv_slice key, struct dkv_
     p->found.changed = max_u64(p->found.changed, record.revision);
     if (p->has_lease_table && kv_lease_decode(without_space(key), record.value, &lease) == DKV_OK &&
         kv_lease_table_find(&p->leases, lease.id) == NULL) {
-        (void)kv_lease_table_add(&p->leases, &lease);
+        kv_lease_table_add(&p->leases, &lease)->is_inline = lease.key.len > 0;
+        p->found.needs_version_9 |= lease.ends_when_empty && lease.clock != KV_CLOCK_UNDECIDED;
         /* A renewal adds less than twice the TTL, so the clock was at least there. */
-        if (lease.deadline_ms > p->found.clock_ms + 2 * lease.ttl_ms)
-            p->found.clock_ms = lease.deadline_ms - 2 * lease.ttl_ms;
+        if (lease.deadline_ms > 2 * lease.ttl_ms) {
+            uint64_t *clock_ms =
+                lease.clock == KV_CLOCK_TTL ? &p->ttl_clock_ms : &p->found.clock_ms;
+
+            *clock_ms = max_u64(*clock_ms, lease.deadline_ms - 2 * lease.ttl_ms);
+        }
     }
     return 0;
 }
@@ -154,14 +160,25 @@ static void attach(struct pass *p, struct dkv_slice key, const struct kv_record 
          kv_record_encode(bytes, &record));
 }
 
+/* The queue is rebuilt for the same reason. */
+static void enqueue(struct pass *p, const struct kv_lease *lease)
+{
+    uint8_t name[1 + KV_QUEUE_KEY_BYTES] = {KV_SPACE_OWN}, bytes[KV_RECORD_HEADER_BYTES];
+
+    (void)kv_queue_key(name + 1, (struct kv_queued){lease->deadline_ms, lease->id});
+    keep(p, (struct dkv_slice){name, sizeof(name)}, kv_record_encode(bytes, &KV_QUEUE_RECORD));
+}
+
 static int keep_record(struct dkv_read *read, struct dkv_slice key, struct dkv_slice stored)
 {
     struct pass *p = container_of(read, struct pass, read);
     struct kv_record record;
+    struct kv_lease lease;
 
     if (key.len == 0 || key.len > 1 + KV_KEY_BYTES_MAX || kv_state_is_at(key) ||
         kv_record_decode(stored, &record) != DKV_OK ||
-        kv_key_has_own_prefix(without_space(key), KV_ATTACHMENT_PREFIX))
+        kv_key_has_own_prefix(without_space(key), KV_ATTACHMENT_PREFIX) ||
+        kv_key_has_own_prefix(without_space(key), KV_QUEUE_PREFIX))
         return 0;
     /* Entries that are missing may have revoked some. */
     if (kv_key_is_tokens(without_space(key)) && lacks_entries(p))
@@ -174,8 +191,11 @@ static int keep_record(struct dkv_read *read, struct dkv_slice key, struct dkv_s
         }
         return 0;
     }
-    if (record.lease != 0)
+    if (record.lease != 0 && !kv_lease_table_find(&p->leases, record.lease)->is_inline)
         attach(p, without_space(key), &record);
+    if (kv_lease_decode(without_space(key), record.value, &lease) == DKV_OK &&
+        lease.clock == KV_CLOCK_TTL)
+        enqueue(p, &lease);
     keep(p, key, stored);
     return 0;
 }
@@ -200,12 +220,16 @@ static void begin_state(struct pass *p, const struct kv_snapshot_info *info)
     if (p->stored.term == 0) {
         *kept = p->found;
         kept->is_v2 = kept->needs_version_4 = kept->needs_version_5 = kept->needs_version_6 = true;
+        kept->needs_version_8 = kept->needs_version_9;
+        kept->version_7_since_ms = kept->needs_version_9;
+        kept->downtime_ms = max_u64(p->ttl_clock_ms, kept->clock_ms) - kept->clock_ms;
         kept->base = max_u64(kept->changed, info->index) - info->index;
     }
     kept->index = info->index;
     kept->term = info->term;
     kept->digest = (struct kv_digest){0};
     kept->keys = kept->leases = kept->attachments = kept->receipts = 0;
+    kept->inline_leases = kept->undecided_leases = kept->first_deadline_ms = 0;
 }
 
 /* Finds the leases, and then the state of what is kept. The caller frees the table of leases. */

@@ -29,6 +29,7 @@ static const struct {
                          "idempotency keys, so a write that is repeated may take effect twice"},
     [KV_KIND_LEASE] = {LITERAL("o" KV_LEASE_PREFIX), LITERAL("o\0m"), "leases, with their keys"},
     [KV_KIND_ATTACHMENT] = {LITERAL("o" KV_ATTACHMENT_PREFIX), LITERAL("o\0y"), NULL},
+    [KV_KIND_QUEUE] = {LITERAL("o" KV_QUEUE_PREFIX), LITERAL("o\0u"), NULL},
 };
 
 static bool is_of_kind(struct dkv_slice key, enum kv_record_kind kind)
@@ -208,6 +209,8 @@ static void find_kinds(struct kv_losses *losses, const struct kv_state *stored,
 
         if (kind == KV_KIND_TOKENS)
             losses->lacks[kind] = is_hit && !has_tokens;
+        else if (kind == KV_KIND_QUEUE) /* The state does not count these records. */
+            losses->lacks[kind] = is_hit && stored->first_deadline_ms != 0;
         else
             losses->lacks[kind] = is_hit && (!is_counted || differs[kind]);
         losses->is_anywhere |= is_counted && differs[kind] && !is_hit;

@@ -18,6 +18,7 @@ enum kv_record_kind {
     KV_KIND_RECEIPT,
     KV_KIND_LEASE,
     KV_KIND_ATTACHMENT,
+    KV_KIND_QUEUE,
     KV_KINDS
 };
 

@@ -68,6 +68,7 @@ struct kv_lease_entry *kv_lease_table_add(struct kv_lease_table *table,
     if (lease->owner.len > 0)
         memcpy(entry->owner, lease->owner.data, lease->owner.len);
     entry->lease.owner.data = entry->owner;
+    entry->lease.key = (struct dkv_slice){NULL, 0};
     kv_table_add(&table->leases, kv_table_hash(&table->leases, id_of(&entry->link)), &entry->link);
     return entry;
 }

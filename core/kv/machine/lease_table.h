@@ -1,6 +1,6 @@
-/* All leases and their keys, in memory, so that the machine never reads them from the storage while
- * it applies entries.  It mirrors the stored records and the entries that were carried out since.
- * Home thread. */
+/* All leases that are not inline, and their keys, in memory, so that the machine never reads them
+ * from the storage while it applies entries.  It mirrors the stored records and the entries that
+ * were carried out since.  Home thread. */
 #ifndef KV_MACHINE_LEASE_TABLE_H
 #define KV_MACHINE_LEASE_TABLE_H
 
@@ -13,10 +13,10 @@ struct kv_lease_entry {
     struct kv_lease lease;
     struct list keys; /* of kv_lease_member, in an order that differs between nodes */
     uint64_t bytes;
+    bool is_inline; /* Only a salvage has such entries. */
     uint32_t key_count;
-    uint32_t changes; /* this and the next three are those of its record */
+    uint32_t changes; /* this and the next two are those of its record */
     uint64_t create_revision, revision;
-    struct kv_digest digest;
     uint8_t owner[];
 };
 
@@ -54,7 +54,7 @@ struct kv_lease_entry *kv_lease_table_find(const struct kv_lease_table *table, u
 struct kv_lease_member *kv_lease_table_find_key(const struct kv_lease_table *table,
                                                 struct dkv_slice key);
 
-/* Copies the lease, which is new.  The caller fills in what describes the record. */
+/* Copies the lease, which is new, without its inline key.  The caller fills in what describes the record. */
 struct kv_lease_entry *kv_lease_table_add(struct kv_lease_table *table,
                                           const struct kv_lease *lease);
 /* Frees the entry, which has no keys. */

@@ -6,23 +6,23 @@
 
 /* --- PUT and DELETE --- */
 
-static bool condition_holds(const struct overlay_item *item, const struct kv_command *command)
+static bool condition_holds(const struct kv_command *command, bool exists, uint64_t revision)
 {
     if (command->flags & KV_IF_REVISION)
-        return item->exists && item->record.revision == command->match;
+        return exists && revision == command->match;
     if (command->flags & KV_IF_EXISTS)
-        return item->exists;
+        return exists;
     if (command->flags & KV_IF_ABSENT)
-        return !item->exists;
+        return !exists;
     return true;
 }
 
 static struct kv_result write_plain(struct kv_machine *m, struct overlay_item *item,
                                     const struct kv_command *command)
 {
-    bool existed = item->exists;
+    bool existed = item->exists && !item->record.is_expired;
 
-    if (!condition_holds(item, command))
+    if (!condition_holds(command, existed, item->record.revision))
         return (struct kv_result){.outcome = KV_OUTCOME_CONDITION,
                                   .revision = existed ? item->record.revision : 0};
     if (command->op == KV_OP_PUT) {
@@ -56,136 +56,50 @@ static int carry_out_plain(struct kv_machine *m, const struct kv_command *comman
     }
     status = machine__read(m, command->key, &item);
     if (status == DKV_OK)
+        status = machine__read_expiry(m, item);
+    if (status == DKV_OK)
         *result_out = write_plain(m, item, command);
     return status;
 }
 
-/* --- EXPIRE --- */
-
-struct expiry {
-    bool is_partial;
-    uint64_t keys, bytes; /* of the leases that end */
-};
-
-static bool is_due(const struct kv_machine *m, uint64_t deadline_ms)
-{
-    return m->next_state.clock_ms > deadline_ms;
-}
-
-static int plan_lease(struct kv_machine *m, uint64_t id, struct expiry *expiry, bool *ends_out)
-{
-    const struct kv_lease_entry *entry = kv_lease_table_find(&m->leases, id);
-
-    if (entry == NULL || !is_due(m, entry->lease.deadline_ms))
-        return DKV_OK;
-    if (expiry->keys > 0 && (expiry->keys + entry->key_count > KV_CHANGE_KEYS_MAX ||
-                             expiry->bytes + entry->bytes > KV_CHANGE_BYTES_MAX)) {
-        expiry->is_partial = true;
-        return DKV_OK;
-    }
-    expiry->keys += entry->key_count;
-    expiry->bytes += entry->bytes;
-    *ends_out = true;
-    return machine__read_lease_keys(m, entry);
-}
-
-static int plan_receipt(struct kv_machine *m, const struct kv_timer *timer, bool *ends_out)
-{
-    uint8_t key[KV_RECEIPT_KEY_BYTES];
-    struct overlay_item *item;
-    struct kv_receipt receipt;
-    int status = machine__read(m, kv_receipt_key(key, timer->id), &item);
-
-    if (status != DKV_OK || !item->exists)
-        return status;
-    if (kv_receipt_decode(item->key, item->record.value, &receipt) != DKV_OK)
-        return KV_EDAMAGED;
-    *ends_out = is_due(m, receipt.deadline_ms);
-    return DKV_OK;
-}
-
-static int expire_lease(struct kv_machine *m, const struct kv_timer *timer, bool ends)
-{
-    struct kv_lease_entry *entry = kv_lease_table_find(&m->leases, kv_timer_lease(timer));
-
-    if (entry == NULL)
-        machine__report(m, &(struct kv_deadline){.timer = *timer});
-    else if (ends)
-        return machine__end_lease(m, entry);
-    else
-        machine__report_lease(m, &entry->lease);
-    return DKV_OK;
-}
-
-static void expire_receipt(struct kv_machine *m, const struct kv_timer *timer, bool ends)
-{
-    uint8_t key[KV_RECEIPT_KEY_BYTES];
-    struct overlay_item *item = machine__item(m, kv_receipt_key(key, timer->id));
-    struct kv_receipt receipt = {.deadline_ms = 0};
-
-    if (item->exists && ends) {
-        machine__end_receipt(m, item, timer);
-        return;
-    }
-    if (item->exists)
-        (void)kv_receipt_decode(item->key, item->record.value, &receipt);
-    machine__report(m, &(struct kv_deadline){.timer = *timer, .deadline_ms = receipt.deadline_ms});
-}
-
-static int plan_expiry(struct kv_machine *m, const struct kv_command *command)
-{
-    struct expiry expiry = {0};
-    struct kv_timer timer;
-    int status = DKV_OK;
-
-    for (size_t i = 0; status == DKV_OK && kv_expire_at(command, i, &timer); i++) {
-        m->timer_ends[i] = false;
-        status = timer.kind == KV_TIMER_LEASE
-                     ? plan_lease(m, kv_timer_lease(&timer), &expiry, &m->timer_ends[i])
-                     : plan_receipt(m, &timer, &m->timer_ends[i]);
-    }
-    m->ending.is_planned = status == DKV_OK;
-    m->ending.is_partial = expiry.is_partial;
-    return status;
-}
-
-static int expire(struct kv_machine *m, const struct kv_command *command, uint32_t *outcome_out)
-{
-    struct machine_ending *ending = &m->ending;
-    int status = ending->is_planned ? DKV_OK : plan_expiry(m, command);
-    struct kv_timer timer;
-
-    if (status != DKV_OK)
-        return status;
-    for (; kv_expire_at(command, ending->timers_done, &timer); ending->timers_done++) {
-        bool ends = m->timer_ends[ending->timers_done];
-
-        if (timer.kind != KV_TIMER_LEASE)
-            expire_receipt(m, &timer, ends);
-        else if (expire_lease(m, &timer, ends) != DKV_OK)
-            return KV_EYIELD;
-    }
-    *outcome_out = ending->is_partial ? KV_OUTCOME_PARTIAL : KV_OUTCOME_SUCCEEDED;
-    return DKV_OK;
-}
-
 /* --- the others of version 3 --- */
 
-static int renew(struct kv_machine *m, const struct kv_command *command)
+/* False: the lease has to be converted first, because its new deadline depends on its clock. */
+static bool renew_lease(struct kv_machine *m, const struct machine_lease *found, uint64_t extra_ms)
 {
+    const struct kv_lease *lease = &found->lease;
+    uint64_t deadline_ms = machine__deadline_in(m, lease->clock, lease->ttl_ms + extra_ms);
+
+    if (lease->clock == KV_CLOCK_UNDECIDED && m->next_state.downtime_ms != 0)
+        return false;
+    /* The leader answers from these reports, because it keeps no other lease of the TTL clock. */
+    if (kv_lease_is_expired(lease, kv_state_ttl_clock_ms(&m->next_state)))
+        machine__report(m, &(struct kv_deadline){.timer = kv_timer_of_lease(lease->id)});
+    else if (deadline_ms > lease->deadline_ms)
+        machine__set_deadline(m, found, deadline_ms);
+    else if (lease->clock == KV_CLOCK_TTL)
+        machine__report_lease(m, lease);
+    return true;
+}
+
+static int renew(struct kv_machine *m, const struct kv_command *command, uint32_t *outcome_out)
+{
+    size_t *leases_read = &m->ending.timers_done;
     struct kv_renewal renewal;
     int status = machine__find_uses(m, command);
 
-    if (status != DKV_OK)
-        return status;
-    for (size_t i = 0; kv_renew_at(command, i, &renewal); i++) {
-        struct kv_lease_entry *entry = kv_lease_table_find(&m->leases, renewal.lease);
-
-        if (entry != NULL)
-            machine__renew(m, entry,
-                           machine__deadline_in(m, entry->lease.ttl_ms + renewal.extra_ms));
+    while (status == DKV_OK && kv_renew_at(command, *leases_read, &renewal)) {
+        status = machine__read_lease(m, renewal.lease);
+        *leases_read += status == DKV_OK;
     }
-    return DKV_OK;
+    for (size_t i = 0; status == DKV_OK && kv_renew_at(command, i, &renewal); i++) {
+        struct machine_lease found;
+
+        if (machine__find_lease(m, renewal.lease, &found) &&
+            !renew_lease(m, &found, renewal.extra_ms))
+            *outcome_out = KV_OUTCOME_PARTIAL;
+    }
+    return status;
 }
 
 static enum kv_txn_outcome compact(struct kv_machine *m, enum kv_op op, uint64_t revision)
@@ -228,17 +142,21 @@ static int carry_out_v3(struct kv_machine *m, const struct kv_command *command,
     case KV_OP_TXN:
         return machine__carry_out_txn(m, command->payload, result_out);
     case KV_OP_TICK:
-        m->next_state.clock_ms = machine__deadline_in(m, kv_tick_elapsed_ms(command));
+        m->next_state.clock_ms =
+            machine__deadline_in(m, KV_CLOCK_LEASE, kv_tick_elapsed_ms(command));
         return DKV_OK;
     case KV_OP_DOWNTIME:
         count_downtime(&m->next_state, command->payload);
         return DKV_OK;
     case KV_OP_RENEW:
-        return renew(m, command);
+        return renew(m, command, &result_out->outcome);
     case KV_OP_SHORTEN:
-        return machine__shorten(m, command, &result_out->outcome);
+    case KV_OP_CONVERT:
+        return machine__change_old_leases(m, command, &result_out->outcome);
     case KV_OP_EXPIRE:
-        return expire(m, command, &result_out->outcome);
+        return machine__expire(m, command, &result_out->outcome);
+    case KV_OP_SWEEP:
+        return machine__sweep(m, command, &result_out->outcome);
     case KV_OP_PURGE:
         m->next_state.purged = m->next_state.forgotten = m->next_state.compacted = m->revision;
         machine__raise_key_revision(m, m->revision);
@@ -311,6 +229,7 @@ int machine__carry_out(struct kv_machine *m, const struct raft_entry *entry,
         return status;
     command = m->command;
     m->ending.keys_passed = 0;
+    m->source.expired_before_ms = kv_state_expired_before(&m->next_state);
     m->writer = writer_of(m, &command, version);
     if (command.op < KV_OP_TXN)
         status = carry_out_plain(m, &command, result_out);
@@ -347,7 +266,7 @@ int machine__carry_out(struct kv_machine *m, const struct raft_entry *entry,
     note_time(m, &command.trailer);
     m->next_state.has_transactions =
         m->next_state.has_time && (m->next_state.has_transactions || command.op == KV_OP_TXN);
-    dkv_assert(m->next_state.leases == m->leases.leases.count);
+    dkv_assert(kv_state_loaded_leases(&m->next_state) == m->leases.leases.count);
     dkv_assert(m->next_state.attachments == m->leases.members.count);
     return DKV_OK;
 }

@@ -351,20 +351,30 @@ int machine__next(struct kv_source *source, const struct kv_source_read *read,
 {
     struct machine_scan *s = container_of(source, struct kv_machine, source)->scan;
     struct known_range *known = &s->known;
-    const struct overlay_item *item;
+    struct overlay_item *item;
+    int status;
 
     dkv_assert(known->range == read->range);
     s->is_delete = read->op != NULL && read->op->kind == KV_TXN_DELETE;
     while (known->next == known->items.count) {
-        int status = known->is_whole ? DKV_ENOENT : read_piece(s);
-
+        status = known->is_whole ? DKV_ENOENT : read_piece(s);
         if (status != DKV_OK)
             return status;
     }
-    item = known->items.at[known->next++];
+    item = known->items.at[known->next];
+    status = machine__read_expiry(s->machine, item);
+    if (status != DKV_OK)
+        return status;
+    known->next++;
     *key_out = item->key;
     *record_out = item->record;
     return DKV_OK;
+}
+
+struct overlay_item *const *machine__coming_items(const struct kv_machine *m, size_t *count_out)
+{
+    *count_out = m->scan != NULL ? m->scan->known.items.count - m->scan->known.next : 0;
+    return *count_out > 0 ? m->scan->known.items.at + m->scan->known.next : NULL;
 }
 
 void machine__scan_free(struct kv_machine *m)

@@ -1,5 +1,5 @@
-/* Reads what the machine keeps in memory, at the start and after a restore: its state, the leases,
- * the deadlines of receipts, and the tokens. */
+/* Reads what the machine keeps in memory, at the start and after a restore: its state, the leases
+ * that are not inline, the deadlines of receipts, and the tokens. */
 #include "base/assert.h"
 #include "base/error.h"
 #include "base/list.h"
@@ -17,6 +17,7 @@ static int state_emit(struct dkv_read *read, struct dkv_slice key, struct dkv_sl
 
     (void)key;
     m->load.status = kv_state_decode(value, &m->config.home, &m->load.state);
+    m->load.counts.leases = m->load.counts.inline_leases = m->load.state.inline_leases;
     return 0;
 }
 
@@ -33,18 +34,21 @@ static int tokens_emit(struct dkv_read *read, struct dkv_slice key, struct dkv_s
 }
 
 static bool take_lease(struct kv_machine *m, const struct kv_lease *lease,
-                       const struct kv_record *record, struct kv_digest digest)
+                       const struct kv_record *record)
 {
     struct kv_lease_entry *entry;
 
+    if (lease->key.len > 0)
+        return true;
     if (record->revision == 0 || kv_lease_table_find(&m->leases, lease->id) != NULL)
         return false;
     entry = kv_lease_table_add(&m->leases, lease);
     entry->changes = record->changes;
     entry->create_revision = record->create_revision;
     entry->revision = record->revision;
-    entry->digest = digest;
-    machine__report_lease(m, lease);
+    if (lease->clock != KV_CLOCK_TTL)
+        machine__report_lease(m, lease);
+    m->load.state.undecided_leases += lease->clock == KV_CLOCK_UNDECIDED;
     m->load.counts.leases++;
     return true;
 }
@@ -71,7 +75,7 @@ static bool take_record(struct kv_machine *m, struct dkv_slice key, struct dkv_s
     if (kv_record_decode(stored, &record) != DKV_OK)
         return false;
     if (kv_lease_decode(key, record.value, &lease) == DKV_OK)
-        return take_lease(m, &lease, &record, kv_digest_of(key, stored));
+        return take_lease(m, &lease, &record);
     if (kv_attachment_decode(key, record.value, &attachment) == DKV_OK)
         return take_attachment(m, &attachment, kv_digest_of(key, stored));
     if (kv_receipt_decode(key, record.value, &receipt) != DKV_OK)
@@ -150,7 +154,7 @@ static int begin_step(struct kv_machine *m)
     case STEP_STATE:
         return get(m, kv_state_key(), state_emit);
     case STEP_LEASES:
-        return scan(m, KV_LEASE_PREFIX, state->leases);
+        return scan(m, KV_LEASE_PREFIX, kv_state_loaded_leases(state));
     case STEP_ATTACHMENTS:
         return scan(m, KV_ATTACHMENT_PREFIX, state->attachments);
     case STEP_RECEIPTS:

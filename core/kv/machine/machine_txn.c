@@ -30,14 +30,17 @@ static void add_growth(struct buf *growths, struct dkv_slice key, const struct k
         buf_add(growths, &growth, sizeof(growth));
 }
 
-static bool lease_takes(const struct kv_machine *m, const struct growth *growth)
+static bool lease_takes(struct kv_machine *m, const struct growth *growth)
 {
-    const struct kv_lease_entry *entry = kv_lease_table_find(&m->leases, growth->lease);
-    int64_t keys = entry != NULL ? entry->key_count : 0;
-    int64_t bytes = entry != NULL ? (int64_t)entry->bytes : 0;
+    struct machine_lease_size size = {0, 0};
+    struct machine_lease found;
 
-    return (growth->keys <= 0 || keys + growth->keys <= KV_CHANGE_KEYS_MAX) &&
-           (growth->bytes <= 0 || bytes + growth->bytes <= KV_CHANGE_BYTES_MAX);
+    if (growth->keys <= 0 && growth->bytes <= 0)
+        return true;
+    if (machine__find_lease(m, growth->lease, &found))
+        size = machine__lease_size(m, &found);
+    return (growth->keys <= 0 || (int64_t)size.keys + growth->keys <= KV_CHANGE_KEYS_MAX) &&
+           (growth->bytes <= 0 || (int64_t)size.bytes + growth->bytes <= KV_CHANGE_BYTES_MAX);
 }
 
 static bool leases_take_writes(struct kv_machine *m)
@@ -71,40 +74,53 @@ static bool leases_take_writes(struct kv_machine *m)
 
 /* --- revokes --- */
 
-/* The stored lease that the i-th lease operation revokes, or NULL. */
-static struct kv_lease_entry *revoked_by(const struct kv_machine *m, size_t i)
+/* Whether the i-th lease operation revokes a stored lease. */
+static bool find_revoked(struct kv_machine *m, size_t i, struct machine_lease *found_out)
 {
     const struct kv_txn_op *op = m->effects.lease_ops[i];
 
-    return op->kind == KV_TXN_REVOKE ? kv_lease_table_find(&m->leases, op->lease) : NULL;
+    return op->kind == KV_TXN_REVOKE && machine__find_lease(m, op->lease, found_out);
+}
+
+static void add_unwritten_keys(struct kv_machine *m, const struct machine_lease *found,
+                               struct machine_lease_size *sum)
+{
+    const struct kv_lease_entry *entry = found->entry;
+
+    if (entry == NULL) {
+        struct machine_lease_size size = machine__lease_size(m, found);
+
+        if (kv_effects_find(&m->effects, found->lease.key) == NULL)
+            *sum = (struct machine_lease_size){sum->keys + size.keys, sum->bytes + size.bytes};
+        return;
+    }
+    for (struct list *at = entry->keys.next; at != &entry->keys; at = at->next) {
+        const struct kv_lease_member *member = kv_lease_member_at(at);
+
+        if (kv_effects_find(&m->effects, kv_lease_member_key(member)) == NULL) {
+            sum->keys++;
+            sum->bytes += member->size;
+        }
+    }
 }
 
 /* Counts the keys of revoked leases that are not among the writes.  False: they do not fit. */
-static bool count_revoked_keys(const struct kv_machine *m, uint32_t *count_out)
+static bool count_revoked_keys(struct kv_machine *m, uint32_t *count_out)
 {
-    size_t keys = m->effects.write_count, bytes = 0;
+    struct machine_lease_size sum = {.keys = m->effects.write_count};
+    struct machine_lease found;
 
     for (size_t i = 0; i < m->effects.write_count; i++) {
         const struct kv_write *write = &m->effects.writes[i];
 
-        bytes += write->existed ? kv_change_size(write->key, &write->old_record) : 0;
+        sum.bytes += write->existed ? kv_change_size(write->key, &write->old_record) : 0;
     }
-    for (size_t i = 0; i < m->effects.lease_op_count && keys <= KV_CHANGE_KEYS_MAX; i++) {
-        const struct kv_lease_entry *entry = revoked_by(m, i);
-
-        if (entry == NULL)
-            continue;
-        for (struct list *at = entry->keys.next; at != &entry->keys; at = at->next) {
-            const struct kv_lease_member *member = kv_lease_member_at(at);
-
-            if (kv_effects_find(&m->effects, kv_lease_member_key(member)) == NULL) {
-                keys++;
-                bytes += member->size;
-            }
-        }
+    for (size_t i = 0; i < m->effects.lease_op_count && sum.keys <= KV_CHANGE_KEYS_MAX; i++) {
+        if (find_revoked(m, i, &found))
+            add_unwritten_keys(m, &found, &sum);
     }
-    *count_out = (uint32_t)(keys - m->effects.write_count);
-    return keys <= KV_CHANGE_KEYS_MAX && bytes <= KV_CHANGE_BYTES_MAX;
+    *count_out = (uint32_t)(sum.keys - m->effects.write_count);
+    return sum.keys <= KV_CHANGE_KEYS_MAX && sum.bytes <= KV_CHANGE_BYTES_MAX;
 }
 
 /* Completes the result of a run that was not refused, and reads what its revokes delete. */
@@ -123,10 +139,10 @@ static int plan(struct kv_machine *m, struct kv_result *result)
         return DKV_OK;
     }
     for (size_t i = 0; i < m->effects.lease_op_count && status == DKV_OK; i++) {
-        const struct kv_lease_entry *entry = revoked_by(m, i);
+        struct machine_lease found;
 
-        if (entry != NULL)
-            status = machine__read_lease_keys(m, entry);
+        if (find_revoked(m, i, &found) && found.entry != NULL)
+            status = machine__read_lease_keys(m, found.entry);
     }
     if (status == DKV_OK && !(m->txn->flags & KV_TXN_PLAIN))
         result->outcome += revoked_keys << KV_RESULT_DELETED_SHIFT;
@@ -135,39 +151,55 @@ static int plan(struct kv_machine *m, struct kv_result *result)
 
 /* --- the writes --- */
 
-/* A lease that would end in the revision of its grant never exists. */
-static bool outlives_entry(const struct kv_effects *effects, const struct kv_txn_op *grant)
+/* Gives the number of keys that the lease has after the writes, and one of them. */
+static size_t count_keys_of(const struct kv_effects *effects, uint64_t lease,
+                            struct dkv_slice *key_out)
 {
-    if (kv_effects_have(effects, KV_TXN_REVOKE, grant->lease))
-        return false;
-    for (size_t i = 0; i < effects->write_count; i++) {
-        if (effects->writes[i].exists && effects->writes[i].record.lease == grant->lease)
-            return true;
+    size_t count = 0;
+
+    for (size_t i = 0; i < effects->write_count && count < 2; i++) {
+        if (effects->writes[i].record.lease == lease && effects->writes[i].exists) {
+            *key_out = effects->writes[i].key;
+            count++;
+        }
     }
-    return !(grant->flags & KV_GRANT_UNTIL_EMPTY);
+    return count;
 }
 
-static enum kv_lease_use use_of(const struct kv_txn *txn, const struct kv_txn_op *grant)
+static enum kv_lease_clock clock_of(const struct kv_machine *m, const struct kv_lease *lease)
 {
-    return (grant->flags & KV_GRANT_UNTIL_EMPTY) && !kv_txn_takes_lock(txn) ? KV_LEASE_OF_KEY
-                                                                            : KV_LEASE_HELD;
+    if (lease->ends_when_empty && !m->next_state.needs_version_9)
+        return KV_CLOCK_UNDECIDED;
+    return lease->use == KV_LEASE_OF_KEY ? KV_CLOCK_TTL : KV_CLOCK_LEASE;
+}
+
+/* A lease that would end in the revision of its grant never exists. */
+static void grant(struct kv_machine *m, const struct kv_txn_op *op, bool has_revokes)
+{
+    struct kv_lease lease = {.id = op->lease,
+                             .ttl_ms = op->ttl_ms,
+                             .ends_when_empty = (op->flags & KV_GRANT_UNTIL_EMPTY) != 0,
+                             .owner = m->txn->caller};
+    struct dkv_slice key = {NULL, 0};
+    size_t keys = count_keys_of(&m->effects, op->lease, &key);
+
+    if ((keys == 0 && lease.ends_when_empty) ||
+        (has_revokes && kv_effects_have(&m->effects, KV_TXN_REVOKE, op->lease)))
+        return;
+    if (lease.ends_when_empty && !kv_txn_takes_lock(m->txn))
+        lease.use = KV_LEASE_OF_KEY;
+    lease.clock = clock_of(m, &lease);
+    lease.deadline_ms = machine__deadline_in(m, lease.clock, op->ttl_ms);
+    if (lease.clock == KV_CLOCK_TTL && keys == 1)
+        lease.key = key;
+    machine__grant(m, &lease);
 }
 
 static void grant_leases(struct kv_machine *m)
 {
-    const struct kv_effects *effects = &m->effects;
-
-    for (size_t i = 0; i < effects->lease_op_count; i++) {
-        const struct kv_txn_op *op = effects->lease_ops[i];
-
-        if (op->kind == KV_TXN_GRANT && outlives_entry(effects, op))
-            machine__grant(m,
-                           &(struct kv_lease){.id = op->lease,
-                                              .ttl_ms = op->ttl_ms,
-                                              .deadline_ms = machine__deadline_in(m, op->ttl_ms),
-                                              .ends_when_empty = op->flags & KV_GRANT_UNTIL_EMPTY,
-                                              .use = use_of(m->txn, op),
-                                              .owner = m->txn->caller});
+    for (size_t i = 0; i < m->effects.lease_op_count; i++) {
+        if (m->effects.lease_ops[i]->kind == KV_TXN_GRANT)
+            grant(m, m->effects.lease_ops[i], m->progress.run.has_revoked);
     }
 }
 
@@ -188,9 +220,9 @@ static int commit(struct kv_machine *m)
             machine__write(m, machine__item(m, write->key), write->exists ? &write->record : NULL);
     }
     for (size_t i = 0; i < effects->lease_op_count; i++) {
-        struct kv_lease_entry *entry = revoked_by(m, i);
+        struct machine_lease found;
 
-        if (entry != NULL && machine__end_lease(m, entry) != DKV_OK)
+        if (find_revoked(m, i, &found) && machine__end_lease(m, &found) != DKV_OK)
             return KV_EYIELD;
     }
     return DKV_OK;
@@ -228,8 +260,9 @@ static int replay(const struct kv_machine *m, const struct overlay_item *item,
 
 static void write_receipt(struct kv_machine *m, struct overlay_item *item, struct kv_result result)
 {
-    struct kv_receipt receipt = {.result = result,
-                                 .deadline_ms = machine__deadline_in(m, m->txn->receipt_ttl_ms)};
+    struct kv_receipt receipt = {
+        .result = result,
+        .deadline_ms = machine__deadline_in(m, KV_CLOCK_LEASE, m->txn->receipt_ttl_ms)};
 
     memcpy(receipt.name, m->txn->receipt_name, sizeof(receipt.name));
     memcpy(receipt.request, m->txn->receipt_request, sizeof(receipt.request));

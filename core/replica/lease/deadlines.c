@@ -1,21 +1,32 @@
 /* Keeps the table of deadlines equal to the records in the storage, by the machine's reports.
  *
  * Followers keep it too, so that a new leader has nothing to load.  The report after a start or a
- * snapshot has all deadlines, and is read in slices between which the Raft loop turns. */
+ * snapshot has all deadlines, and is read in slices between which the Raft loop turns.
+ * Leases of the TTL clock are not in the table, because the storage has their queue. */
 #include "replica/lease/state.h"
 
 /* A slice takes a few milliseconds. */
 enum { SLICE = 4096 };
+
+/* A lease that has left this cache only needs an entry for its next renewal. */
+enum { RENEWED_TTLS_MAX = 1 << 16 };
 
 bool lease__is_current(const struct replica *r)
 {
     return !r->lease->awaits_report && r->lease->backlog.bytes.len == 0;
 }
 
-uint64_t lease__ttl_ms(const struct replica *r, uint64_t lease)
+struct timer_node *lease__find_node(const struct replica *r, uint64_t lease)
 {
     struct kv_timer timer = kv_timer_of_lease(lease);
-    const struct timer_node *node = timers_find(&r->lease->timers, &timer);
+    struct timer_node *node = timers_find(&r->lease->timers, &timer);
+
+    return node != NULL ? node : timers_find(&r->lease->renewed_ttls, &timer);
+}
+
+uint64_t lease__ttl_ms(const struct replica *r, uint64_t lease)
+{
+    const struct timer_node *node = lease__find_node(r, lease);
 
     return node != NULL ? node->ttl_ms : 0;
 }
@@ -56,27 +67,56 @@ static void set_deadline(struct replica *r, const struct kv_deadline *deadline)
     node = timers_set(&s->timers, &deadline->timer, deadline->deadline_ms, deadline->ttl_ms);
     s->aging -= lease__counts_downtime(node);
     node->use = (uint8_t)deadline->use;
+    node->clock = (uint8_t)deadline->clock;
     s->aging += lease__counts_downtime(node);
     if (s->timers.count > count && due_ms > deadline->deadline_ms && lease__is_current(r))
         timers_postpone(&s->timers, node, due_ms);
 }
 
-static void note(struct replica *r, const struct kv_deadline *deadline)
+/* Returns whether the table had the timer, and it was due. */
+static bool remove_timer(struct replica *r, const struct kv_timer *timer)
 {
-    struct timers *t = &r->lease->timers;
+    struct timer_node *node = timers_find(&r->lease->timers, timer);
+    bool was_due = node != NULL && node->deadline_ms < r->state.clock_ms;
+
+    r->lease->aging -= lease__counts_downtime(node);
+    if (node != NULL)
+        timers_remove(&r->lease->timers, node);
+    return was_due;
+}
+
+static void cache_ttl(struct replica *r, const struct kv_deadline *deadline)
+{
+    struct timers *cache = &r->lease->renewed_ttls;
     struct timer_node *node;
 
-    if (deadline->deadline_ms != 0) {
-        set_deadline(r, deadline);
-        return;
-    }
-    node = timers_find(t, &deadline->timer);
-    if (node == NULL)
-        return;
-    if (node->timer.kind == KV_TIMER_LEASE && node->deadline_ms < r->state.clock_ms)
+    /* The lease may just have been converted. */
+    (void)remove_timer(r, &deadline->timer);
+    lease__prepare_table(r, cache);
+    node = timers_set(cache, &deadline->timer, deadline->deadline_ms, deadline->ttl_ms);
+    node->use = KV_LEASE_OF_KEY;
+    node->clock = KV_CLOCK_TTL;
+}
+
+static void end_timer(struct replica *r, const struct kv_deadline *deadline)
+{
+    struct timer_node *cached = timers_find(&r->lease->renewed_ttls, &deadline->timer);
+    bool was_due = remove_timer(r, &deadline->timer);
+
+    if (cached != NULL)
+        timers_remove(&r->lease->renewed_ttls, cached);
+    if (deadline->timer.kind == KV_TIMER_LEASE && (was_due || deadline->has_expired))
         r->lease->expired++;
-    r->lease->aging -= lease__counts_downtime(node);
-    timers_remove(t, node);
+}
+
+static void note(struct replica *r, const struct kv_deadline *deadline)
+{
+    if (deadline->deadline_ms == 0)
+        end_timer(r, deadline);
+    else if (deadline->clock == KV_CLOCK_TTL)
+        cache_ttl(r, deadline);
+    else
+        set_deadline(r, deadline);
 }
 
 static void read_backlog(struct replica *r, size_t count)
@@ -118,7 +158,11 @@ void lease__take_report(struct replica *r, struct kv_deadlines *report)
     struct kv_deadline deadline;
 
     s->awaits_report = false;
+    /* The renewals of this report are answered from the cache, so it shrinks only before that. */
+    while (s->renewed_ttls.count > RENEWED_TTLS_MAX)
+        timers_remove(&s->renewed_ttls, timers_first(&s->renewed_ttls));
     if (report->replaces_all) {
+        timers_clear(&s->renewed_ttls);
         timers_clear(&s->timers);
         s->aging = 0;
         kv_deadlines_fini(&s->backlog);

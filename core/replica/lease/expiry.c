@@ -1,4 +1,4 @@
-/* The leader proposes EXPIRE for the timers that are due.
+/* The leader proposes EXPIRE for the timers of the lease clock that are due.
  *
  * A timer stays in the table until the machine reports its end, so nothing has to be undone when a
  * round is lost with its leader. */
@@ -77,7 +77,7 @@ void lease__expire_due(struct replica *r)
     size_t ending;
 
     dkv_assert(lease__is_current(r));
-    if (r->state.leases > 0 && !lease__has_collected(r))
+    if (kv_state_loaded_leases(&r->state) > 0 && !lease__has_collected(r))
         return;
     if (r->now_us < s->expire_us + (s->expire_index > r->state.index ? APPLY_WAIT_US : 0) ||
         !timers_has_due(&s->timers, clock_ms))

@@ -1,7 +1,7 @@
 /* Renewals on the leader.  None is answered from its memory alone.
  *
  * Those of a turn that must move a deadline share one RENEW entry.  The others share one barrier:
- * their lease is unknown, or its stored deadline is a whole TTL away already.  Both are answered
+ * their lease does not exist, or its stored deadline is a whole TTL away already.  Both are answered
  * from the table once the entry is applied or the barrier has passed.  If the entry is slow,
  * confirm.c takes over. */
 #include "replica/lease/state.h"
@@ -48,10 +48,14 @@ uint64_t lease__kept(const struct replica *r)
 
 struct timer_node *lease__find(const struct replica *r, const struct request_renew *renewal)
 {
-    struct kv_timer timer = kv_timer_of_lease(renewal->lease);
-
     dkv_assert(lease__is_current(r));
-    return timers_find(&r->lease->timers, &timer);
+    return lease__find_node(r, renewal->lease);
+}
+
+/* An undecided lease may be on either clock, so the later one is safe. */
+static uint64_t projected_ms(const struct replica *r, const struct timer_node *lease)
+{
+    return lease->clock == KV_CLOCK_LEASE ? lease__projected_ms(r) : lease__projected_ttl_ms(r);
 }
 
 /* A reserve covers a renewal only if no time before that renewal can be taken for downtime. */
@@ -60,7 +64,10 @@ static bool needs_entry(const struct replica *r, const struct timer_node *lease)
     if (lease__may_be_shortened(r, lease) ||
         (lease__counts_downtime(lease) && !lease__has_logged_gaps(r)))
         return true;
-    return lease != NULL && lease->deadline_ms < lease__projected_ms(r) + lease->ttl_ms;
+    /* Only the machine can tell whether the storage has such a lease on the TTL clock. */
+    if (lease == NULL)
+        return r->state.first_deadline_ms != 0;
+    return lease->deadline_ms < projected_ms(r, lease) + lease->ttl_ms;
 }
 
 static uint32_t now_ms(const struct replica *r)
@@ -98,13 +105,23 @@ void lease__end_round(struct replica *r, struct renewal_round *round)
     free(round);
 }
 
-static void end_applied_rounds(struct replica *r, struct list *rounds)
+/* Only then does the table have every lease of the round that exists. */
+static bool has_renewed_all(const struct renewal_round *round, const struct kv_batch *batch)
+{
+    raft_index first = batch->entries[0].index;
+
+    return round->index >= first && round->index - first < batch->count &&
+           kv_result_outcome(&batch->results[round->index - first]) == KV_OUTCOME_SUCCEEDED;
+}
+
+static void end_applied_rounds(struct replica *r, struct list *rounds, const struct kv_batch *batch)
 {
     for (struct list *at = rounds->next; at != rounds && round_at(at)->index <= r->state.index;) {
         struct renewal_round *round = round_at(at);
 
         at = at->next;
-        while (lease__is_current(r) && !list_is_empty(&round->renewals)) {
+        while (lease__is_current(r) && has_renewed_all(round, batch) &&
+               !list_is_empty(&round->renewals)) {
             struct request_renew *renewal = renewal_at(round->renewals.next);
 
             answer(r, renewal, lease__find(r, renewal));
@@ -113,11 +130,11 @@ static void end_applied_rounds(struct replica *r, struct list *rounds)
     }
 }
 
-void lease__end_entry_rounds(struct replica *r)
+void lease__end_entry_rounds(struct replica *r, const struct kv_batch *batch)
 {
-    FOR_EACH (renewal_batch, batch, &r->lease->batches, link)
-        end_applied_rounds(r, &batch->rounds);
-    end_applied_rounds(r, &r->lease->entry_rounds);
+    FOR_EACH (renewal_batch, late, &r->lease->batches, link)
+        end_applied_rounds(r, &late->rounds, batch);
+    end_applied_rounds(r, &r->lease->entry_rounds, batch);
     while (timers_has_due(&r->lease->renewing, r->state.clock_ms))
         timers_remove(&r->lease->renewing, timers_first(&r->lease->renewing));
 }
@@ -177,7 +194,10 @@ struct renewal_round *lease__begin_barrier_round(struct replica *r, struct list 
  * repetition gets the reserve, and so a later one is answered however slow the log is. */
 static void note_proposed(struct replica *r, struct timer_node *lease)
 {
-    timers_postpone(&r->lease->timers, lease, lease__projected_ms(r) + lease->ttl_ms);
+    if (lease == NULL)
+        return;
+    if (lease->clock != KV_CLOCK_TTL)
+        timers_postpone(&r->lease->timers, lease, lease__projected_ms(r) + lease->ttl_ms);
     lease->renewed_ms = now_ms(r);
 }
 
@@ -188,11 +208,15 @@ static void begin_entry_round(struct replica *r, struct list *renewals, size_t c
     raft_index index;
     size_t i = 0;
 
-    if (!lease__flush_clock(r) || !lease__shorten_before(r, renewals))
+    if (!lease__flush_clock(r) || !lease__convert_before(r, renewals) ||
+        !lease__shorten_before(r, renewals))
         return;
     members = xreallocarray(NULL, count, sizeof(*members));
-    FOR_EACH (request_renew, renewal, renewals, write.head.link)
-        members[i++] = (struct kv_renewal){renewal->lease, extra_ms(r, lease__find(r, renewal))};
+    FOR_EACH (request_renew, renewal, renewals, write.head.link) {
+        const struct timer_node *lease = lease__find(r, renewal);
+
+        members[i++] = (struct kv_renewal){renewal->lease, lease != NULL ? extra_ms(r, lease) : 0};
+    }
     dkv_assert(i == count);
     index = replica__propose_command(r, kv_renew_encode(members, count));
     free(members);

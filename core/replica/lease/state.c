@@ -33,6 +33,7 @@ void lease__close(struct replica *r)
     timers_clear(&s->expiring);
     timers_clear(&s->renewing);
     timers_clear(&s->timers);
+    timers_clear(&s->renewed_ttls);
     kv_deadlines_fini(&s->backlog);
     free(s);
     r->lease = NULL;
@@ -62,6 +63,7 @@ void lease__role_changed(struct replica *r)
     lease__begin_downtime(r);
     s->expire_index = 0;
     s->expire_us = 0;
+    s->ttls = (struct ttl_rounds){0};
     s->kept = 0;
     timers_clear(&s->expiring);
     timers_clear(&s->renewing);
@@ -90,8 +92,8 @@ void lease__end_turn(struct replica *r)
     struct lease_state *s = r->lease;
 
     if (r->role != RAFT_LEADER ||
-        (s->timers.count == 0 && list_is_empty(&s->renewals) && list_is_empty(&s->batches) &&
-         s->downtime.phase == DOWNTIME_NONE))
+        (r->state.leases + r->state.receipts == 0 && list_is_empty(&s->renewals) &&
+         list_is_empty(&s->batches) && s->downtime.phase == DOWNTIME_NONE))
         return;
     /* Entries of earlier leaders may hold TICKs and renewals until one of this term is applied. */
     if (r->state.term != r->term || !lease__is_current(r))
@@ -106,7 +108,10 @@ void lease__end_turn(struct replica *r)
     lease__begin_rounds(r);
     lease__confirm_late_renewals(r);
     /* A renewal that could not be proposed must not be overtaken by the EXPIRE of its lease. */
-    if (list_is_empty(&s->renewals))
+    if (list_is_empty(&s->renewals)) {
         lease__expire_due(r);
+        lease__sweep_due(r);
+    }
+    lease__convert_undecided(r);
     lease__tick_if_due(r);
 }

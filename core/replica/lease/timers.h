@@ -10,6 +10,7 @@
 struct timer_node {
     struct kv_timer timer;
     uint8_t use;         /* enum kv_lease_use */
+    uint8_t clock;       /* enum kv_lease_clock, of a lease */
     uint32_t next;       /* in its bucket: the position of a node plus 1, or 0 */
     uint32_t slot;       /* its position in the heap */
     uint32_t renewed_ms; /* when this leader last renewed it, modulo 2^32; 0: it has not */

@@ -61,8 +61,7 @@ uint64_t snapshot__file_bytes(const struct replica *r, const struct kv_state *st
 {
     const struct snapshot_fit *fit = &r->snapshots->fit;
     int64_t bytes = fit->uncounted_bytes + state->record_bytes;
-    const struct live_data live = {.records = state->keys + state->leases + state->attachments +
-                                              state->receipts,
+    const struct live_data live = {.records = kv_state_records(state),
                                    .record_bytes = (uint64_t)bytes};
 
     if (fit->count != COUNT_KNOWN || bytes < 0)

@@ -94,34 +94,58 @@ static void on_lease_checked(struct service_op *op, int status)
     go_on(s);
 }
 
-static bool on_attachment(struct service_range *range, struct dkv_slice key,
-                          const struct kv_record *record)
+static bool allows_key(struct lease_share *s, struct dkv_slice key)
 {
-    struct lease_share *s = container_of(range, struct lease_share, range);
-    struct kv_attachment attachment;
-
-    if (kv_attachment_decode(key, record->value, &attachment) != DKV_OK) {
-        s->status = DKV_ECORRUPT;
-        return false;
-    }
     s->status = service_refresh_caller(s->op);
     if (s->status == DKV_OK &&
         !service_allows_range(s->op, s->right,
-                              &(struct kv_range){.kind = KV_RANGE_KEY, .key = attachment.key}))
+                              &(struct kv_range){.kind = KV_RANGE_KEY, .key = key}))
         s->status = SERVICE_ENOT_OWNER;
     return s->status == DKV_OK;
 }
 
-static void read_attachments(struct lease_share *s)
+/* A key is named by an attachment, or by the record of an inline lease. */
+static bool on_own_record(struct service_range *range, struct dkv_slice key,
+                          const struct kv_record *record)
 {
-    struct dkv_slice prefix = {KV_ATTACHMENT_PREFIX, KV_OWN_PREFIX_BYTES};
+    struct lease_share *s = container_of(range, struct lease_share, range);
+    struct kv_attachment attachment;
+    struct kv_lease lease;
 
-    if (last_id(s) != 0)
-        prefix = kv_attachment_key(s->own_key, last_id(s), (struct dkv_slice){"", 0});
+    if (kv_attachment_decode(key, record->value, &attachment) == DKV_OK)
+        return allows_key(s, attachment.key);
+    if (kv_lease_decode(key, record->value, &lease) == DKV_OK)
+        return lease.key.len == 0 || allows_key(s, lease.key);
+    s->status = DKV_ECORRUPT;
+    return false;
+}
+
+/* The lease 0 stands for all leases. */
+static void read_own_records(struct lease_share *s, struct dkv_slice prefix, service_done_fn *done)
+{
+    if (last_id(s) == 0)
+        prefix.len = KV_OWN_PREFIX_BYTES;
     service_range_fini(&s->range);
     s->range = (struct service_range){
-        .keys = {.kind = KV_RANGE_PREFIX, .key = prefix}, .is_own = true, .item = on_attachment};
-    service_read_range(s->op, &s->range, on_lease_checked);
+        .keys = {.kind = KV_RANGE_PREFIX, .key = prefix}, .is_own = true, .item = on_own_record};
+    service_read_range(s->op, &s->range, done);
+}
+
+static void read_attachments(struct service_op *op, int status)
+{
+    struct lease_share *s = op->compound;
+
+    if (status != DKV_OK || s->status != DKV_OK)
+        on_lease_checked(op, status);
+    else
+        read_own_records(s, kv_attachment_key(s->own_key, last_id(s), (struct dkv_slice){"", 0}),
+                         on_lease_checked);
+}
+
+/* The lease comes first, because its inline key may move into an attachment meanwhile. */
+static void read_keys(struct lease_share *s)
+{
+    read_own_records(s, kv_lease_key(s->own_key, last_id(s)), read_attachments);
 }
 
 static void on_barrier(struct service_op *op, int status)
@@ -146,7 +170,7 @@ static void on_record(struct service_op *op, int status)
         service_barrier(op, on_barrier);
     } else if (status == DKV_PENDING) {
         s->overrides_owner = true;
-        read_attachments(s);
+        read_keys(s);
     } else {
         on_lease_checked(op, status == DKV_ENOENT ? DKV_OK : status);
     }
@@ -168,7 +192,7 @@ void lease_share_check_keys(struct service_op *op, struct lease_share **share, u
     lease_share_free(share);
     *share = begin(op, right, done);
     ARRAY_PUSH(&(*share)->ids, id);
-    read_attachments(*share);
+    read_keys(*share);
 }
 
 static int collect(void *ids, const struct kv_txn_op *op)

@@ -261,6 +261,21 @@ static bool may_know(const struct service_op *op, struct dkv_slice key)
            service_allows_range(op, ACCESS_LIST, &range);
 }
 
+static int show_key(struct service_lease *lease, struct dkv_slice key)
+{
+    int status = service_refresh_caller(lease->op);
+
+    if (status != DKV_OK)
+        return status;
+    if ((lease->is_foreign || (lease->is_public && lease_share_applies(lease->op))) &&
+        !service_allows_range(lease->op, ACCESS_READ,
+                              &(struct kv_range){.kind = KV_RANGE_KEY, .key = key}))
+        return SERVICE_ENOT_OWNER;
+    if (may_know(lease->op, key))
+        lease->key(lease, key);
+    return DKV_OK;
+}
+
 static bool on_attachment(struct service_range *range, struct dkv_slice key,
                           const struct kv_record *record)
 {
@@ -268,25 +283,23 @@ static bool on_attachment(struct service_range *range, struct dkv_slice key,
     struct kv_attachment attachment;
 
     lease->status = kv_attachment_decode(key, record->value, &attachment) == DKV_OK
-                        ? service_refresh_caller(lease->op)
+                        ? show_key(lease, attachment.key)
                         : DKV_ECORRUPT;
-    if (lease->status == DKV_OK &&
-        (lease->is_foreign || (lease->is_public && lease_share_applies(lease->op))) &&
-        !service_allows_range(lease->op, ACCESS_READ,
-                              &(struct kv_range){.kind = KV_RANGE_KEY, .key = attachment.key}))
-        lease->status = SERVICE_ENOT_OWNER;
-    if (lease->status == DKV_OK && may_know(lease->op, attachment.key))
-        lease->key(lease, attachment.key);
     return lease->status == DKV_OK;
 }
 
 static void on_lease_read(struct service_op *op, int status)
 {
     struct service_lease *lease = op->compound;
+    struct kv_lease stored;
 
     status = take_read(lease, status);
     if (status != DKV_OK || lease->key == NULL) {
         finish(lease, status);
+        return;
+    }
+    if (kv_lease_decode(op->key, op->record->value, &stored) == DKV_OK && stored.key.len > 0) {
+        finish(lease, show_key(lease, stored.key));
         return;
     }
     lease->range.keys = (struct kv_range){

@@ -245,6 +245,8 @@ void txn__evaluate(struct service_txn *t, uint64_t revision, service_done_fn *do
     r->t = t;
     r->done = done;
     txn_source_init(&r->source, t->op, revision);
+    if (t->op->is_write && !t->is_dry_run)
+        r->source.base.expired_before_ms = t->result.expired_before_ms;
     r->source.total.on_progress = on_count_progress;
     r->filter = (struct kv_txn_visitor){visit_begin, visit_record, visit_end, r};
     r->run = (struct kv_txn_run){.txn = &t->txn,

@@ -16,6 +16,21 @@ static int miss(struct txn_source *s, const struct kv_source_read *read)
     return s->revision == 0 ? DKV_ENOENT : DKV_PENDING;
 }
 
+/* An expired lease is never renewed, so a record of it that is newer than the revision will do. */
+static int judge_expiry(struct txn_source *s, struct dkv_slice key, struct kv_record *record)
+{
+    if (s->base.expired_before_ms == 0 || record->lease == 0)
+        return DKV_OK;
+    if (record->lease != s->lease) {
+        s->lease = record->lease;
+        s->wants_lease = true;
+        return DKV_PENDING;
+    }
+    record->is_expired =
+        kv_key_is_expired(key, record, &s->lease_record, s->base.expired_before_ms);
+    return DKV_OK;
+}
+
 static int get(struct kv_source *base, const struct kv_source_read *read,
                struct kv_record *record_out)
 {
@@ -26,6 +41,8 @@ static int get(struct kv_source *base, const struct kv_source_read *read,
     if (s->record == NULL)
         return DKV_ENOENT;
     *record_out = *s->record;
+    if (judge_expiry(s, s->key, record_out) != DKV_OK)
+        return DKV_PENDING;
     if (s->value.len > 0)
         record_out->value = reads_slice(&s->value);
     if (!read->needs_values)
@@ -55,10 +72,14 @@ static int next(struct kv_source *base, const struct kv_source_read *read,
                 struct dkv_slice *key_out, struct kv_record *record_out)
 {
     struct txn_source *s = source_of(base);
+    size_t offset = s->offset;
     struct piece_item item;
 
-    if (!reads_piece_next(&s->piece, &s->offset, &item))
+    if (!reads_piece_next(&s->piece, &offset, &item))
         return s->has_more ? miss(s, read) : DKV_ENOENT;
+    if (judge_expiry(s, item.key, &item.record) != DKV_OK)
+        return DKV_PENDING;
+    s->offset = offset;
     dkv_assert(!read->needs_values || !s->range.keys_only);
     *key_out = item.key;
     *record_out = item.record;
@@ -99,6 +120,11 @@ void txn_source_fetch(struct txn_source *source, service_done_fn *done)
     /* Later pieces grow, because the transaction may have deleted the keys that they have. */
     uint64_t items = wanted->expected > 2 * source->count ? wanted->expected : 2 * source->count;
 
+    if (source->wants_lease) {
+        service_read_key(source->op, kv_lease_key(source->lease_key, source->lease),
+                         source->revision, done);
+        return;
+    }
     clear_piece(source);
     if (source->wants_total) {
         source->total.keys = *wanted->range;
@@ -115,8 +141,21 @@ void txn_source_fetch(struct txn_source *source, service_done_fn *done)
     service_read_range(source->op, &source->range, done);
 }
 
+/* The read has replaced op->record, so the key that was read last is forgotten. */
+static int take_lease(struct txn_source *s, int status)
+{
+    s->wants_lease = false;
+    s->key.len = 0;
+    s->lease_record = status == DKV_OK ? *s->op->record : (struct kv_record){0};
+    buf_set(&s->lease_value, s->lease_record.value);
+    s->lease_record.value = reads_slice(&s->lease_value);
+    return status == DKV_ENOENT ? DKV_OK : status;
+}
+
 int txn_source_fetched(struct txn_source *source, int status)
 {
+    if (source->wants_lease)
+        return take_lease(source, status);
     if (source->wanted.range->kind != KV_RANGE_KEY) {
         source->has_more = source->range.has_more;
         return status;
@@ -150,5 +189,6 @@ void txn_source_fini(struct txn_source *source)
     service_range_count_fini(&source->total);
     buf_fini(&source->piece);
     buf_fini(&source->value);
+    buf_fini(&source->lease_value);
     kv_arena_fini(&source->kept);
 }

@@ -28,8 +28,16 @@ struct txn_source {
 
     struct service_range_count total;
     bool wants_total; /* of the cursor's range; the next fetch counts it */
+
+    /* The lease that was read last, to tell whether a key has expired. */
+    uint64_t lease;
+    bool wants_lease; /* The next fetch reads it. */
+    uint8_t lease_key[KV_LEASE_KEY_BYTES];
+    struct kv_record lease_record; /* Its value is empty if the lease does not exist. */
+    struct buf lease_value;
 };
 
+/* The owner may then set base.expired_before_ms. */
 void txn_source_init(struct txn_source *source, struct service_op *op, uint64_t revision);
 /* The storage must not hold the op. */
 void txn_source_fini(struct txn_source *source);

@@ -49,6 +49,10 @@ check_PROGRAMS += tests/unit/kv/test_draft
 tests_unit_kv_test_draft_SOURCES = tests/unit/kv/test_draft.c tests/unit/kv/txn_rig.h $(kv_rig)
 tests_unit_kv_test_draft_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_unit_kv_test_draft_LDADD = $(UNIT_LIBS)
+check_PROGRAMS += tests/unit/kv/test_ttl
+tests_unit_kv_test_ttl_SOURCES = tests/unit/kv/test_ttl.c tests/unit/kv/txn_rig.h $(kv_rig)
+tests_unit_kv_test_ttl_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_kv_test_ttl_LDADD = $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/kv/test_restore_revision
 tests_unit_kv_test_restore_revision_SOURCES = tests/unit/kv/test_restore_revision.c

@@ -89,13 +89,11 @@ static void put(struct model *m, size_t k, struct dkv_slice value, uint64_t leas
 {
     struct kv_record *r = &m->records[k];
 
-    *r = (struct kv_record){r->changes + 1,
-                            false,
-                            r->revision != 0 ? r->create_revision : m->revision,
-                            m->revision,
-                            value,
-                            lease,
-                            0};
+    *r = (struct kv_record){.changes = r->changes + 1,
+                            .create_revision = r->revision != 0 ? r->create_revision : m->revision,
+                            .revision = m->revision,
+                            .value = value,
+                            .lease = lease};
 }
 
 static void end_lease(struct model *m, uint64_t id)

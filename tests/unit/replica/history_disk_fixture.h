@@ -119,7 +119,11 @@ static inline struct dkv_slice value_of(uint64_t revision)
 static inline void apply_to(struct dkv_slice key, uint32_t plain_len)
 {
     uint64_t revision = applied.base + ++applied.index;
-    const struct kv_record record = {1, false, 1, revision, value_of(revision), 0, plain_len};
+    const struct kv_record record = {.changes = 1,
+                                     .create_revision = 1,
+                                     .revision = revision,
+                                     .value = value_of(revision),
+                                     .plain_len = plain_len};
     const struct kv_change change = {revision, key, true, true, record, record, {0}};
     struct kv_changes_encoder encoder;
 

@@ -262,7 +262,8 @@ static void apply_large_delete(size_t bytes)
     rng_init(&rng, 1);
     for (size_t i = 0; i < bytes; i++)
         value[i] = (uint8_t)rng_below(&rng, 256);
-    change.old_record = (struct kv_record){1, false, 1, 1, {value, bytes}, 0, 0};
+    change.old_record = (struct kv_record){
+        .changes = 1, .create_revision = 1, .revision = 1, .value = {value, bytes}};
     assert_true(kv_changes_begin(&encoder, &change, 1));
     assert_true(kv_changes_encode(&encoder, &change, &(struct budget){0}));
     hooks.append(hooks.ctx, encoder.blob);
