@@ -88,7 +88,7 @@ EXTRA_DIST += tests/bench/commits.sh tests/bench/commits/capacity.py tests/bench
     tests/bench/commits/disk_bytes.py tests/bench/commits/installed.py tests/bench/commits/main.py \
     tests/bench/commits/pauses.py tests/bench/commits/rates.py tests/bench/commits/rounds.py \
     tests/bench/commits/limited_disk.py tests/bench/commits/values.py tests/bench/commits/answers.py \
-    tests/bench/commits/large_delete.py tests/bench/commits/beyond_memory.py
+    tests/bench/commits/large_delete.py tests/bench/commits/beyond_memory.py tests/bench/commits/sessions.py
 dist_check_SCRIPTS += tests/bench/commits/marks.py
 
 bench_programs += tests/bench/storage_bench

@@ -20,7 +20,7 @@ in which HEAD is WORSE beyond their noise. docs/internals/testing.md has the met
   --seconds S       for each rate and latency (0.7)
   --warmup S        before the puts (0.3); 15 s fill the history window
   --storage PLUGIN  lmdb
-  --rows REGEXP     only the rows whose names match
+  --rows REGEXP     only the rows whose names match; those of TTLs run only if asked for
   --wrk             wrk sends the small puts and gets, instead of the load generator
   --builds DIR      keeps the builds there for the next run; with --rounds 0 it only builds
 
@@ -42,7 +42,7 @@ for name in "${words[@]}" HEAD; do
 done
 commits=("${commits[-1]}" "${commits[@]:0:${#words[@]}}")
 git -C "$srcdir" diff --quiet HEAD || echo "uncommitted changes are not built" >&2
-need_packages iproute2 python3-etcd3 python3-grpcio python3-hpack ${wrk:+wrk} >&2 || exit 1
+need_packages iproute2 python3-etcd3 python3-grpcio python3-hpack ${rows:+redis-server} ${wrk:+wrk} >&2 || exit 1
 
 if [ -z "$builds" ]; then
     builds=$(mktemp -d "${TEST_TMP:-/var/tmp}/dkv-builds.XXXXXX") || exit 1

@@ -14,6 +14,7 @@ import large_delete
 import limited_disk
 import rates
 import rounds
+import sessions
 import values
 from comparison import Row, table
 from nodes import PATIENCE_S, SRCDIR
@@ -42,7 +43,13 @@ def measurements_of(options: argparse.Namespace) -> list[Measurement]:
         return Measurement(partial(capacity.measure, options.storage, clients),
                            [gain(f"{what} with 256 MiB, of {clients.steps[-1]:,}")])
 
-    return [
+    slow = [
+        Measurement(partial(sessions.measure_cost, options.storage),
+                    [Row("CPU time of puts with a TTL, over plain ones"),
+                     Row("CPU time of a start with TTLs, over Redis"), Row("memory with TTLs, over Redis")]),
+        Measurement(partial(sessions.measure_expiry, options.storage), [Row("p99 while TTLs expire, over idle")]),
+    ]
+    return (slow if options.rows else []) + [
         Measurement(partial(rates.small, options),
                     [Row("idle memory, MiB"), gain("small gets a second"), gain("small lists a second"),
                      gain("small puts a second"), Row("peak memory with small values, MiB")]),
