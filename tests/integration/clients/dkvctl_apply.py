@@ -31,7 +31,9 @@ def field(item, name):
 
 def items(node, prefix=""):
     lines = ctl(node, "export", "--leased").stdout.split("\n")[:-1]
-    return {key: item for item in map(json.loads, lines) if (key := field(item, "key")).startswith(prefix.encode())}
+    # The time that is left differs from one export to the next.
+    timeless = [json.loads(line) | {"ttl": None} for line in lines]
+    return {key: item for item in timeless if (key := field(item, "key")).startswith(prefix.encode())}
 
 
 def values(node, prefix=""):
@@ -235,8 +237,8 @@ def test_a_copy_leaves_out_locks_and_leased_keys(node):
     ctl(node, "export", "source/TTL", code=3, says="--leased")
     exported = ctl(node, "export", "--leased", "source/").stdout
     for command in "import", "apply":
-        ctl(node, command, "--prefix", command + "/", "-", stdin=exported, says="Left out 2 keys")
-        equal(len(values(node, command + "/")), 1)
+        ctl(node, command, "--prefix", command + "/", "-", stdin=exported, says="Left out 1 key")
+        equal(len(values(node, command + "/")), 2)
         ctl(node, command, "--leased", "--prefix", command + "/", "-", stdin=exported)
         equal(len(values(node, command + "/")), 3)
 
@@ -248,14 +250,15 @@ def test_any_copy_has_leased_keys_only_on_request(node):
         for name, kind in (kinds | {"A": "plain"}).items():
             method, route = ("POST", "/lock/") if kind == "lock" else ("PUT", "/kv/")
             assert node.ask(method, route + source + name + "?ttl=1h" * (kind != "plain"), name).status < 300
-        leased = [name for name, kind in kinds.items() if kind != "plain"]
         texts = [ctl(node, *command.split(), source).stdout for command in ("export --leased", "list --values -ojson")]
         for way, text in enumerate([*texts, node.ask("GET", "/kv/?prefix=" + source).body.decode()]):
             target, flags = f"copy{number}.{way}/", rng.choice([[], ["--leased"]])
+            timed = [name for name, kind in kinds.items() if kind == "ttl" and way == 0]
+            leased = [name for name, kind in kinds.items() if kind != "plain" and name not in timed]
             ctl(node, rng.choice(["import", "apply"]), *flags, "--prefix", target, "-",
                 stdin=text, says=f"Left out {len(leased)} key" if leased and not flags else "")
             equal({key.decode(): "lease" in item for key, item in items(node, target).items()},
-                  {target + source + name: False for name in ["A", *kinds] if flags or name not in leased})
+                  {target + source + name: name in timed for name in ["A", *kinds] if flags or name not in leased})
     ctl(node, "del", "--prefix", "mixed/")
 
 

@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import random
+import re
 import shutil
 import subprocess
 
@@ -173,7 +174,8 @@ def test_a_backup_exports_what_its_node_did(_):
         backup = run(node, "snapshot", "save", "-").stdout
     equal(backup[8], 2, "the version with compressed values")
     for choice, export in zip(choices, exports):
-        equal(run(node, "snapshot", "export", "-", *choice, stdin=backup).stdout, export)
+        copy = run(node, "snapshot", "export", "-", *choice, stdin=backup).stdout
+        equal(*(re.sub(rb'"ttl":"3\d{7}ms"', b"about 10h", text) for text in (copy, export)))
     run(node, "snapshot", "export", "-", "absent/", stdin=backup, code=3)
     for damaged in b"", backup[:-1], backup + b"x", backup.replace(b"leased", b"Leased"):
         equal(run(node, "snapshot", "export", "-", "app/", stdin=damaged, code=1).stdout, b"")
@@ -183,7 +185,9 @@ def test_backups_of_earlier_releases_are_exported(node):
     for name in "backup_1", "backup_0.3.0", "users_0.4", "limits_0.5":
         path = f"{SRCDIR}/tests/integration/samples/{name}.backup"
         keys = json.loads(run(node, "snapshot", "verify", "-o", "json", path).stdout)["keys"]
-        equal(len(run(node, "snapshot", "export", "--leased", path).stdout.splitlines()), keys)
+        export = run(node, "snapshot", "export", "--leased", path)
+        expired = re.findall(r"(\d+) keys? whose TTL has passed", os.fsdecode(export.stderr))
+        equal(len(export.stdout.splitlines()) + sum(map(int, expired)), keys)
 
 
 def test_awkward_keys_and_values_survive_json(node):

@@ -40,7 +40,7 @@ def present(node):
 
 def content(node, prefix):
     items = map(json.loads, ctl(node, "export", "--leased", prefix).stdout.splitlines())
-    return [{**item, "revision": 0} for item in items]
+    return [{**item, "revision": 0, "ttl": None} for item in items]
 
 
 def grant(node):
