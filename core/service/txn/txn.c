@@ -114,9 +114,11 @@ static void on_written(struct service_op *op, int status)
 {
     struct service_txn *t = op->compound;
 
-    /* Counters must keep working during an upgrade, and their next add after it attaches them. */
+    /* Counters must keep working during an upgrade.  The receipt stays that of the request. */
     if (status == DKV_ENOTSUP && (t->txn.flags & KV_TXN_ADDS_ATTACH) != 0) {
         t->txn.flags &= ~KV_TXN_ADDS_ATTACH;
+        if (t->version_8_block != NULL)
+            t->txn.block = *t->version_8_block;
         status = txn__authorize(t);
         if (status == DKV_OK) {
             propose_txn(t);

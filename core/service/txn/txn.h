@@ -20,6 +20,8 @@ struct service_txn {
     struct dkv_slice idempotency_key;
     /* What identifies the request in its receipt, if attempts differ; NULL: txn.block. */
     const struct kv_txn_block *receipt_block;
+    /* It replaces txn.block while a member cannot read KV_TXN_ADDS_ATTACH.  It may be NULL. */
+    const struct kv_txn_block *version_8_block;
     enum service_consistency consistency; /* of a transaction without writes */
     bool is_unlock;    /* It passes the client's max_writes, if its key has the client's lease. */
     bool awaits_apply; /* A write ends only when this node has applied it, or has failed to. */

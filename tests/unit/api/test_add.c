@@ -1,4 +1,5 @@
 /* Adds, conditions on numbers, lease=keep and the bounds of a get, as clients write them. */
+#include "base/blob.h"
 #include "txn_world.h"
 
 #define TXN "POST /txn"
@@ -23,6 +24,11 @@ static void an_add_answers_its_sum(void **state)
     assert_value(c, "a", "v");
 }
 
+static bool has_an_hour_left(const struct client *c)
+{
+    return answer_has(c, "Dkv-Expires-In: 3599") || answer_has(c, "Dkv-Expires-In: 3600");
+}
+
 static void an_add_tells_the_time_that_is_left(void **state)
 {
     struct client *c = *state;
@@ -30,9 +36,9 @@ static void an_add_tells_the_time_that_is_left(void **state)
     assert_int_equal(send_to(c, "POST /kv/n?add=1&ttl=1h", NULL), 200);
     assert_has(c, "Dkv-Lease: ");
     assert_int_equal(send_to(c, "POST /kv/n?add=1&ttl=1s", NULL), 200);
-    assert_true(answer_has(c, "Dkv-Expires-In: 3599") || answer_has(c, "Dkv-Expires-In: 3600"));
+    assert_true(has_an_hour_left(c));
     assert_int_equal(send_to(c, "POST /kv/n?add=1&max=2", NULL), 409);
-    assert_true(answer_has(c, "Dkv-Expires-In: 3599") || answer_has(c, "Dkv-Expires-In: 3600"));
+    assert_true(has_an_hour_left(c));
     for (int i = 0; i < 2; i++) {
         assert_int_equal(send_to(c, "POST /kv/permanent?add=1", NULL), 200);
         assert_false(answer_has(c, "Dkv-Expires-In"));
@@ -54,6 +60,39 @@ static void an_add_gives_its_ttl_to_a_key_without_a_lease(void **state)
     assert_has(c, "'value':'1','lease':'");
     assert_int_equal(send_to(c, "GET /kv/n", NULL), 200);
     assert_has(c, "Dkv-Expires-In: ");
+}
+
+/* A leader does this while a member runs 0.11. */
+static void refuse_version_9(struct ask *ask, struct request *request)
+{
+    const struct blob *command = NULL;
+
+    if (request->kind == REQUEST_WRITE)
+        command = container_of(request, struct request_write, head)->command;
+    ask->refusal = DKV_OK;
+    if (command != NULL && kv_command_version(command->bytes, command->len) > KV_COMMAND_VERSION_8)
+        ask->refusal = DKV_ENOTSUP;
+}
+
+static void an_add_keeps_its_ttl_during_an_upgrade(void **state)
+{
+    struct client *c = *state;
+
+    c->world->ask.before_request = refuse_version_9;
+    assert_int_equal(send_to(c, "PUT /kv/n", "5"), 201);
+    assert_int_equal(send_to(c, "POST /kv/n?add=1&max=5&ttl=1h", NULL), 409);
+    assert_false(answer_has(c, "Dkv-Lease"));
+    assert_int_equal(send_to(c, TXN, "{'then':[{'add':{'key':'m','by':1,'ttl':'1h'}}]}"), 200);
+    assert_int_equal(send_to(c, "POST /kv/m?add=1&ttl=1s", NULL), 200);
+    assert_true(has_an_hour_left(c));
+    c->header = "Idempotency-Key: once";
+    assert_int_equal(send_to(c, "POST /kv/n?add=1&ttl=1h", NULL), 200);
+    assert_true(has_an_hour_left(c));
+    c->world->ask.before_request = NULL;
+    assert_int_equal(send_to(c, "POST /kv/n?add=1&ttl=1h", NULL), 200);
+    assert_has(c, "Dkv-Replayed: true");
+    c->header = NULL;
+    assert_value(c, "n", "6");
 }
 
 static const struct {
@@ -192,6 +231,7 @@ int main(void)
         WITH_CLIENT(an_add_answers_its_sum),
         WITH_CLIENT(an_add_tells_the_time_that_is_left),
         WITH_CLIENT(an_add_gives_its_ttl_to_a_key_without_a_lease),
+        WITH_CLIENT(an_add_keeps_its_ttl_during_an_upgrade),
         WITH_CLIENT(a_mistake_is_named_and_makes_no_entry),
         WITH_CLIENT(each_add_of_a_transaction_has_its_result),
         WITH_CLIENT(a_refusal_names_its_member),
