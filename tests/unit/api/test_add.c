@@ -121,7 +121,7 @@ static const struct {
     {TXN, "{'then':[{'get':{'from':'b','to':'a'}}]}", "bad_body", "then[0].get.from: "},
     {TXN, "{'then':[{'get':{'from':'a','key':'a'}}]}", "bad_body", "do not go with key"},
     {TXN, "{'then':[{'get':{'to':'a','reverse':true}}]}", "unknown_field", "get.reverse: "},
-    {TXN, "{'then':[{'delete':{'from':'a'}}]}", "unknown_field", "delete.from: "},
+    {TXN, "{'then':[{'delete':{'from':'a'}}]}", "bad_key", "delete.prefix: "},
 };
 
 static void a_mistake_is_named_and_makes_no_entry(void **state)
@@ -139,8 +139,7 @@ static void each_add_of_a_transaction_has_its_result(void **state)
 {
     struct client *c = *state;
 
-    (void)send_to(c, TXN,
-                  "{'then':[{'add':{'key':'n','by':5,'ttl':'1h'}},{'delete':{'key':'a'}}]}");
+    (void)send_to(c, TXN, "{'then':[{'add':{'key':'n','by':5}},{'delete':{'key':'a'}}]}");
     assert_body(c, "{'revision':13,'succeeded':true,'results':[{'value':'5'},{'deleted':1}]}");
     (void)send_to(
         c, TXN,
@@ -150,6 +149,9 @@ static void each_add_of_a_transaction_has_its_result(void **state)
                    "{'value':'8'},{'items':[{'key':'n','value':'8','revision':14}]}]}");
     (void)send_to(c, TXN, "{'then':[{'add':{'key':'m','by':2}},{'delete':{'key':'m'}}]}");
     assert_body(c, "{'revision':15,'succeeded':true,'results':[{'value':'2'},{'deleted':1}]}");
+    (void)send_to(c, TXN,
+                  "{'then':[{'add':{'key':'m','by':5,'ttl':'1h'}},{'delete':{'key':'b'}}]}");
+    assert_body(c, "{'revision':16,'succeeded':true,'results':[{'value':'5'},{'deleted':1}]}");
 }
 
 static void a_refusal_names_its_member(void **state)
