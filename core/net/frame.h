@@ -64,7 +64,7 @@ enum frame_type { /* append-only: on the wire */
                   FRAME_PING = 61,         /* empty; asks for pongs on this connection */
                   FRAME_PONG = 62,         /* empty, to the caller: bytes have arrived */
                   FRAME_FORWARD_IN_TERM = 64, /* writes that only this term's leader may log */
-                  FRAME_CHECKS_TERM = 65,     /* u64 term, whose leader reads that frame */
+                  FRAME_CHECKS_TERM = 65,     /* only 0.11 sends it, and it is ignored */
                   FRAME_RENEWED = 70,         /* the receiver is to remember these renewals */
                   FRAME_RENEWED_ACK = 71,
                   FRAME_RENEWALS_WANTED = 72, /* those that the receiver remembers */
