@@ -66,7 +66,7 @@ enum { ANYBODY, MEMBERS };
     ROW(FRAME_FORWARD_IN_TERM, replica__on_forward,         never,         6, ANYBODY)    \
     ROW(FRAME_CHECKS_TERM,     ignore,                      never,         6, ANYBODY)    \
     ROW(FRAME_FORWARD_RESULT,  replica__on_forward_result,  always,        1, ANYBODY)    \
-    ROW(FRAME_NODE_INFO,       replica__on_node_info,       never,         1, MEMBERS)    \
+    ROW(FRAME_NODE_INFO,       replica__on_node_info,       never,         1, ANYBODY)    \
     ROW(FRAME_CLUSTER_QUERY,   replica__on_query,           never,         1, ANYBODY)    \
     ROW(FRAME_CLUSTER_ANSWER,  replica__on_query_answer,    never,         1, ANYBODY)    \
     ROW(FRAME_TIMING,          status__on_timing,           always,        6, MEMBERS)    \

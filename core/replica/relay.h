@@ -50,7 +50,7 @@ struct relay_node_info {
     bool is_stuck;    /* its storage does not answer */
     bool lacks_content;
     bool demands_tokens;      /* By its access.mode; a leader also says it for the other members. */
-    bool has_auth;            /* By `auth enable`. A member of 0.10 says neither. */
+    bool has_auth;            /* By `auth enable`. */
     bool has_damage;          /* lacks_content, because what is stored is damaged */
     uint64_t tokens_revision; /* of the newest table of tokens that it has; 0: none */
     struct member_report report;

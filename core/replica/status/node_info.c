@@ -8,6 +8,7 @@
 #include "replica/addon.h"
 #include "replica/client/api.h"
 #include "replica/identity/identity.h"
+#include "replica/members/api.h"
 #include "replica/repair/api.h"
 #include "replica/space.h"
 
@@ -66,21 +67,12 @@ static enum view_access access_mode(const struct replica *r)
                                                                           : VIEW_ACCESS_OFF;
 }
 
-/* A member of 0.10 has no flag for its mode. Its report also counts `auth enable`, which this node
- * can rule out if it has the same table. */
-static bool demands_tokens(const struct replica *r, const struct replica_peer *peer)
-{
-    return peer->demands_tokens ||
-           (peer->report.access == VIEW_ACCESS_TOKEN && !peer->has_auth &&
-            !client__is_auth_enabled(r) && peer->tokens_revision == client__tokens_revision(r));
-}
-
 bool replica_members_demand_tokens(const struct replica *replica)
 {
     for (size_t i = 0; i < replica->peers_count; i++) {
         const struct replica_peer *peer = &replica->peers[i];
 
-        if (peer->member.id != replica->config.self && demands_tokens(replica, peer))
+        if (peer->member.id != replica->config.self && peer->demands_tokens)
             return true;
     }
     return false;
@@ -106,6 +98,9 @@ bool replica__on_node_info(struct replica *r, const struct peer_frame *frame)
 
     if (relay_node_info_decode(frame->payload->bytes, frame->payload->len, &info) != DKV_OK)
         return false;
+    members__note_access(r, frame->from, &info);
+    if (peer == NULL)
+        return true;
     /* The next tick may promote a learner that has restored its snapshot. */
     if (peer->member.is_learner && peer->lacks_content && !info.lacks_content)
         r->expiry_us = min_u64(r->expiry_us, r->now_us);
@@ -116,9 +111,6 @@ bool replica__on_node_info(struct replica *r, const struct peer_frame *frame)
     peer->is_stuck = info.is_stuck;
     peer->lacks_content = info.lacks_content;
     peer->has_damage = info.has_damage;
-    peer->tokens_revision = info.tokens_revision;
-    peer->demands_tokens = info.demands_tokens;
-    peer->has_auth = info.has_auth;
     peer->report = info.report;
     memcpy(peer->http, info.http, sizeof(peer->http));
     memcpy(peer->storage, info.storage, sizeof(peer->storage));
@@ -213,7 +205,6 @@ void replica__send_info(struct replica *r)
     SCRATCH struct relay_node_info info;
 
     replica__tell_of_tokens(r);
-    status__ask_leaders_report(r);
     if (r->leader == 0 || r->role == RAFT_LEADER || !has_news(r))
         return;
     info = encode_info(r);

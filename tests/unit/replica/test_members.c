@@ -105,6 +105,66 @@ static void test_a_hello_may_come_before_the_membership(void **state)
     replicas_free(all);
 }
 
+static void follow(struct replica *r, raft_id other)
+{
+    struct raft_members *members = xcalloc(1, sizeof(*members));
+
+    add(members, REPLICA_ID(0), "n1", "a:1");
+    add(members, other, "other", "a:4");
+    replica__follow_members(r, members);
+    free(members);
+}
+
+/* A node that replays the log passes through configurations that lack its leader. */
+static void test_a_demand_for_tokens_may_come_before_the_membership(void **state)
+{
+    const struct relay_node_info info = {.demands_tokens = true, .tokens_revision = 7};
+    struct replicas *all = replicas_new(3);
+    struct replica *r = all->nodes[0].replica;
+    struct buf bytes = {0};
+    struct blob *payload;
+
+    (void)state;
+    relay_node_info_encode(&bytes, &info);
+    payload = blob_try((uint32_t)bytes.len);
+    memcpy(payload->bytes, bytes.data, bytes.len);
+    replica_frame(r, 999, FRAME_NODE_INFO, payload);
+    for (int i = 0; i < 2; i++) {
+        follow(r, 998);
+        assert_false(replica_members_demand_tokens(r));
+        follow(r, 999);
+        assert_true(replica_members_demand_tokens(r));
+        assert_int_equal(replica_newest_tokens_revision(r), 7);
+    }
+    blob_unref(payload);
+    buf_fini(&bytes);
+    replicas_free(all);
+}
+
+static void test_only_a_new_learner_waits_for_the_leaders_report(void **state)
+{
+    struct replicas *all = replicas_new(3);
+    uint32_t leader, follower;
+    struct replica *r;
+
+    (void)state;
+    all->refuses[FRAME_NODE_INFO] = true;
+    leader = replicas_leader(all);
+    follower = (leader + 1) % 3;
+    replicas_run(all, T_US);
+    r = all->nodes[follower].replica;
+    r->config.is_new_member = r->config.limits.follows_cluster = true;
+    assert_false(replica_awaits_leaders_report(r));
+    replica__peer(r, REPLICA_ID(follower))->member.is_learner = true;
+    replica__peer(all->nodes[leader].replica, REPLICA_ID(follower))->member.is_learner = true;
+    assert_true(replica_awaits_leaders_report(r));
+    all->refuses[FRAME_NODE_INFO] = false;
+    replicas_run(all, T_US / 2);
+    assert_true(replica_member(r, REPLICA_ID(follower))->is_learner);
+    assert_false(replica_awaits_leaders_report(r));
+    replicas_free(all);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -112,6 +172,8 @@ int main(void)
         cmocka_unit_test(test_a_second_replacement_keeps_the_address_of_the_first),
         cmocka_unit_test(test_who_stays_keeps_what_is_known),
         cmocka_unit_test(test_a_hello_may_come_before_the_membership),
+        cmocka_unit_test(test_a_demand_for_tokens_may_come_before_the_membership),
+        cmocka_unit_test(test_only_a_new_learner_waits_for_the_leaders_report),
     };
 
     return cmocka_run_group_tests_name("replica/members", tests, NULL, NULL);
