@@ -29,9 +29,17 @@ struct frame_kind {
     bool needs_member;      /* The frame is ignored unless the sender has a record. */
 };
 
+/* What the publisher (publish.h) has last sent of one fact to one receiver. */
+struct published {
+    uint64_t version;
+    uint64_t until_us; /* Then the fact is due again. */
+};
+
 struct frames_state {
     const struct frame_kind *kinds; /* by enum frame_type */
     uint64_t refused;
+    /* This is not in the leader's record, because a node that joins may not have one yet. */
+    struct published to_leader[FRAME_TYPE_LIMIT];
 };
 
 static inline struct decoder frame_decoder(const struct peer_frame *frame)

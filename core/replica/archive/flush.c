@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/refusals.h"
 #include "replica/client/api.h"
+#include "replica/publish.h"
 
 enum { FLUSHES_MAX = 1024 };
 
@@ -37,6 +38,8 @@ static void on_barrier(struct request *request)
     } else {
         flush->round = r->archive->inquiry.round;
         list_push(&r->archive->flushes, &flush->head.link);
+        /* The leader may have done an earlier flush that asked for the same. */
+        replica__republish(r, FRAME_FLUSH);
         archive__wake(r);
     }
 }

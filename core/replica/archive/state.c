@@ -109,7 +109,7 @@ static void archive__turn(struct replica *r)
 
 void archive__wake(struct replica *r)
 {
-    r->archive->turn_us = r->archive->send_us = 0;
+    r->archive->turn_us = 0;
     r->needs_turn = true;
 }
 

@@ -207,7 +207,7 @@ struct archive_state {
     struct archive_backlog backlog;
     struct list flushes; /* that have passed their barrier */
     size_t flushes_count;
-    uint64_t send_us, sent_roles, heard_us;
+    uint64_t heard_us;
     char leader_error[ARCHIVE_ERROR_MAX];
     uint64_t requests, failures, uploaded_bytes, gaps;
     struct archive_writer writer;

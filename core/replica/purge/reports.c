@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "replica/publish.h"
 
 #define REPEAT_US  SECONDS(1)
 #define SILENCE_US SECONDS(10)
@@ -91,32 +92,31 @@ static raft_id choose_turn(const struct replica *r)
     return chosen;
 }
 
+static void encode_report(struct replica *r, const struct replica_peer *to, struct buf *payload)
+{
+    struct purge_report report = own_report(r);
+
+    (void)to;
+    buf_add_u64(payload, report.revision);
+    buf_add_u8(payload, (uint8_t)report.progress);
+    buf_add_u64(payload, report.copied_keys);
+    buf_add_u64(payload, report.keys);
+    buf_add_u64(payload, r->purge->turn);
+    buf_add_string(payload, report.error);
+}
+
+static const struct fact REPORT = {.frame = FRAME_PURGE,
+                                   .audience = TO_MEMBERS,
+                                   .interval_us = REPEAT_US,
+                                   .encode = encode_report};
+
 void purge__exchange_reports(struct replica *r)
 {
-    struct purge_state *p = r->purge;
-    struct purge_report report;
-
-    if (p->revision == 0)
+    if (r->purge->revision == 0)
         return;
     if (r->role == RAFT_LEADER)
-        p->turn = choose_turn(r);
-    report = own_report(r);
-    buf_reset(&r->frame);
-    buf_add_u64(&r->frame, report.revision);
-    buf_add_u8(&r->frame, (uint8_t)report.progress);
-    buf_add_u64(&r->frame, report.copied_keys);
-    buf_add_u64(&r->frame, report.keys);
-    buf_add_u64(&r->frame, p->turn);
-    buf_add_string(&r->frame, report.error);
-    if (r->now_us < p->send_us && p->sent.len == r->frame.len &&
-        memcmp(p->sent.data, r->frame.data, r->frame.len) == 0)
-        return;
-    p->send_us = r->now_us + REPEAT_US;
-    buf_set(&p->sent, (struct dkv_slice){r->frame.data, r->frame.len});
-    for (size_t i = 0; i < r->peers_count; i++) {
-        if (r->peers[i].member.id != r->config.self)
-            (void)replica__send(r, r->peers[i].member.id, FRAME_PURGE, &p->sent);
-    }
+        r->purge->turn = choose_turn(r);
+    replica__publish(r, &REPORT);
 }
 
 bool purge__on_report(struct replica *r, const struct peer_frame *frame)

@@ -60,7 +60,6 @@ static void purge__cancel(struct replica *r)
 static void purge__close(struct replica *r)
 {
     dkv_assert(r->purge->requests_count == 0);
-    buf_fini(&r->purge->sent);
     buf_fini(&r->purge->listing.folders);
     free(r->purge);
     r->purge = NULL;

@@ -69,8 +69,6 @@ struct purge_state {
     struct purge_rewrite rewrite;
 
     raft_id turn;
-    struct buf sent;
-    uint64_t send_us;
 
     struct list asked, defragments_waiting, defragments_served;
     struct purge_listing listing;

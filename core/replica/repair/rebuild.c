@@ -87,7 +87,6 @@ static void give_way(struct replica *r)
 {
     const struct replica_peer *to;
 
-    replica__tell_followers(r); /* who finds damage must not count on this node */
     if (r->now_us < r->repair->give_way_us)
         return;
     to = replica__find_heir(r, has_intact_content);
@@ -169,7 +168,6 @@ static void restored(struct apply_job *job)
     log_info("storage", "storage.rebuilt", "storage rebuilt; replaying the log",
              LOG_U64("index", event.index), LOG_U64("keys", r->state.keys), LOG_END);
     (void)replica__step(r, &event);
-    replica__tell_followers(r);
     replica__release_barriers(r);
 }
 

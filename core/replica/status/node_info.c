@@ -9,6 +9,7 @@
 #include "replica/client/api.h"
 #include "replica/identity/identity.h"
 #include "replica/members/api.h"
+#include "replica/publish.h"
 #include "replica/repair/api.h"
 #include "replica/space.h"
 
@@ -117,109 +118,78 @@ bool replica__on_node_info(struct replica *r, const struct peer_frame *frame)
     return true;
 }
 
-/* What was sent may have been lost with the connection. */
-void replica__repeat_info(struct replica *r, raft_id peer)
-{
-    struct replica_peer *known = replica__peer(r, peer);
-
-    if (known != NULL) {
-        known->tokens_revision_sent = 0;
-        known->demand_sent = known->auth_sent = known->is_told = false;
-    }
-    if (r->status->info_sent_to == peer)
-        r->status->info_sent_to = 0;
-    status__repeat_warnings(r, peer);
-}
-
 static bool cannot_apply(const struct replica *r)
 {
     return replica__lacks_valid_state(r) || replica__is_stuck(r);
 }
 
-/* That the disk is full the leader has to know at once: what it sends until then takes room that is
- * kept for elections. */
-static bool has_news(const struct replica *r)
+static bool has_damage(const struct replica *r)
 {
-    const struct relay_node_info *sent = &r->status->info_sent;
-
-    if (r->status->info_sent_to != r->leader ||
-        sent->tokens_revision != replica__tokens_revision_to_tell(r) ||
-        sent->has_space != replica__takes_values(r) ||
-        sent->has_reserve == wal_is_exhausted(r->wal) || sent->is_stuck != cannot_apply(r))
-        return true;
-    if (sent->report.health != replica__health(r) || sent->report.access != access_mode(r) ||
-        sent->demands_tokens != demand_to_tell(r))
-        return true;
-    return sent->applied_index != r->state.index &&
-           r->now_us >= r->status->info_sent_us + INFO_INTERVAL_US;
+    return r->is_damaged && !r->lacks_content && !r->differs;
 }
 
-static struct relay_node_info encode_info(struct replica *r)
+static void encode_info(struct replica *r, const struct replica_peer *to, struct buf *payload)
 {
     struct relay_node_info info = {.applied_index = r->state.index,
                                    .has_space = replica__takes_values(r),
                                    .has_reserve = !wal_is_exhausted(r->wal),
                                    .is_stuck = cannot_apply(r),
                                    .lacks_content = replica__lacks_valid_state(r),
-                                   .has_damage = r->is_damaged && !r->lacks_content && !r->differs,
+                                   .has_damage = has_damage(r),
                                    .demands_tokens = demand_to_tell(r),
                                    .has_auth = client__is_auth_enabled(r),
                                    .tokens_revision = replica__tokens_revision_to_tell(r),
                                    .report = replica__report(r)};
 
+    (void)to;
     snprintf(info.http, sizeof(info.http), "%s", r->config.http_address);
     snprintf(info.storage, sizeof(info.storage), "%s", r->config.storage_name);
-    buf_reset(&r->frame);
-    relay_node_info_encode(&r->frame, &info);
-    return info;
+    relay_node_info_encode(payload, &info);
 }
+
+/* A follower acts on the leader's tokens. If it takes over from a leader without content, it must not
+ * hand the leadership back. */
+static uint64_t version_for_followers(const struct replica *r)
+{
+    int flags = demand_to_tell(r) | client__is_auth_enabled(r) << 1 |
+                replica__lacks_valid_state(r) << 2 | has_damage(r) << 3;
+
+    return fact_version_add(replica__tokens_revision_to_tell(r), (uint64_t)flags);
+}
+
+/* The leader must know at once that the disk is full, because what it sends until then takes room
+ * that is kept for elections. */
+static uint64_t version_for_leader(const struct replica *r)
+{
+    int flags = replica__takes_values(r) | wal_is_exhausted(r->wal) << 1 | cannot_apply(r) << 2 |
+                (int)replica__health(r) << 3;
+    uint64_t version = fact_version_add(version_for_followers(r), (uint64_t)flags);
+
+    return fact_version_add(version, r->status->sampled_index);
+}
+
+static const struct fact LEADERS_INFO = {.frame = FRAME_NODE_INFO,
+                                         .audience = TO_FOLLOWERS,
+                                         .encode = encode_info,
+                                         .version = version_for_followers};
+static const struct fact FOLLOWERS_INFO = {.frame = FRAME_NODE_INFO,
+                                           .audience = TO_LEADER,
+                                           .encode = encode_info,
+                                           .version = version_for_leader};
 
 void replica__tell_of_tokens(struct replica *r)
 {
-    uint64_t revision;
-    bool demand, has_auth = client__is_auth_enabled(r);
-
-    if (r->role != RAFT_LEADER)
-        return;
-    revision = replica__tokens_revision_to_tell(r);
-    demand = demand_to_tell(r);
-    for (struct replica_peer *peer = r->peers; peer < r->peers + r->peers_count; peer++) {
-        /* A new member, which is a learner at first, waits for the report of an open cluster too. */
-        bool is_due = peer->tokens_revision_sent != revision || peer->demand_sent != demand ||
-                      peer->auth_sent != has_auth || (peer->member.is_learner && !peer->is_told);
-
-        if (!is_due || peer->member.id == r->config.self || !replica__can_reach(r, peer->member.id))
-            continue;
-        (void)encode_info(r);
-        if (replica__send(r, peer->member.id, FRAME_NODE_INFO, &r->frame)) {
-            peer->tokens_revision_sent = revision;
-            peer->demand_sent = demand;
-            peer->auth_sent = has_auth;
-            peer->is_told = true;
-        }
-    }
+    replica__publish(r, &LEADERS_INFO);
 }
 
 void replica__send_info(struct replica *r)
 {
-    SCRATCH struct relay_node_info info;
+    struct status_state *s = r->status;
 
-    replica__tell_of_tokens(r);
-    if (r->leader == 0 || r->role == RAFT_LEADER || !has_news(r))
-        return;
-    info = encode_info(r);
-    if (replica__send(r, r->leader, FRAME_NODE_INFO, &r->frame)) {
-        r->status->info_sent_us = r->now_us;
-        r->status->info_sent = info;
-        r->status->info_sent_to = r->leader;
+    /* The applied index changes with each write, so it counts as news only once in an interval. */
+    if (s->sampled_index != r->state.index && r->now_us >= s->sampled_us + INFO_INTERVAL_US) {
+        s->sampled_index = r->state.index;
+        s->sampled_us = r->now_us;
     }
-}
-
-void replica__tell_followers(struct replica *r)
-{
-    (void)encode_info(r);
-    for (size_t i = 0; i < r->peers_count && r->role == RAFT_LEADER; i++) {
-        if (r->peers[i].member.id != r->config.self)
-            (void)replica__send(r, r->peers[i].member.id, FRAME_NODE_INFO, &r->frame);
-    }
+    replica__publish(r, r->role == RAFT_LEADER ? &LEADERS_INFO : &FOLLOWERS_INFO);
 }

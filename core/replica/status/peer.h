@@ -26,7 +26,6 @@ struct timed_member {
 struct peer_warnings {
     struct warning_list list;
     uint64_t received_us; /* 0: it has sent no list. */
-    uint64_t sent_us;     /* 0: this node's list is due. */
 };
 
 #endif

@@ -243,6 +243,11 @@ tests_unit_replica_test_frames_SOURCES = tests/unit/replica/test_frames.c $(repl
 tests_unit_replica_test_frames_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
 tests_unit_replica_test_frames_LDADD = $(UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/replica/test_publish
+tests_unit_replica_test_publish_SOURCES = tests/unit/replica/test_publish.c $(replica_world)
+tests_unit_replica_test_publish_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib -I$(top_srcdir)/tests/sim
+tests_unit_replica_test_publish_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/replica/test_old_frames
 tests_unit_replica_test_old_frames_SOURCES = tests/unit/replica/test_old_frames.c \
     tests/unit/replica/archive_world.c tests/unit/replica/archive_world.h $(replica_restores)
