@@ -32,8 +32,10 @@ async def get(self: BaseClient, key: str, *, revision: int | None = None, touch:
     """
     if touch and revision is not None:
         raise ValueError("touch and revision exclude each other, because only the present key can be renewed")
-    method, query = ("POST", {"touch": 1, "get": 1}) if touch else ("GET", {"revision": revision})
-    request = Request(Kind.READ, method, path_of("/kv/", key), query)
+    if touch:
+        request = Request(Kind.READ, "POST", path_of("/kv/", key), {"touch": 1, "get": 1})
+    else:
+        request = Request(Kind.READ, "GET", path_of("/kv/", key), {"revision": revision})
     return item_of(key, await find(self._transport, request, await self._transport.deadline(timeout)))
 
 
