@@ -192,7 +192,9 @@ const struct command commands[] = {
      .details = "FILE, or - for standard input, is an export of dkv, CSV or TSV with the columns "
                 "key and value, the JSON of consul kv export or etcdctl get -w json, a .env or "
                 ".properties file, or one JSON object, whose nested names are joined with /. "
-                "A variable in .env is an error. The whole file is checked before the first write. "
+                "A suffix such as .env decides the format. In .env, $NAME and ${NAME} stand for "
+                "the value of an earlier line, and any other variable is an error. "
+                "The whole file is checked before the first write. "
                 "Keys of the same name are overwritten, and other keys stay. A record with the "
                 "member or column ttl, such as 30m, gets that TTL.",
      .example = "etcdctl get --prefix '' -w json | dkvctl import -"},

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/typed.h"
 #include "cli/fields.h"
+#include "cli/import/file_name.h"
 
 static bool has_section(const struct source *source)
 {
@@ -22,17 +23,12 @@ static bool has_section(const struct source *source)
     return false;
 }
 
-static bool is_yaml_or_toml(const struct import_reader *reader)
-{
-    return import_has_suffix(reader, ".yaml") || import_has_suffix(reader, ".yml") ||
-           import_has_suffix(reader, ".toml");
-}
-
 bool advice_suits_directory(const struct import_reader *reader)
 {
+    enum file_kind kind = import_kind_of_name(reader->path);
+
     dkv_assert(reader->source.at == 0);
-    return is_yaml_or_toml(reader) || import_has_suffix(reader, ".conf") ||
-           has_section(&reader->source);
+    return kind == FILE_STRUCTURED || kind == FILE_CONF || has_section(&reader->source);
 }
 
 static bool drop_record(struct import_reader *reader, struct dkv_slice key, struct dkv_slice value,
@@ -84,13 +80,13 @@ static int find_delimiter(const struct source *source)
 bool advice_refuse_unknown(struct import_reader *reader)
 {
     struct source *source = &reader->source;
-    /* YAML and nginx.conf would lose their structure, even if each of their lines can be read. */
-    bool is_env = !is_yaml_or_toml(reader) && try_format(source, "", IMPORT_ENV);
+    bool is_env = try_format(source, "", IMPORT_ENV);
     int delimiter = is_env || advice_suits_directory(reader) ? 0 : find_delimiter(source);
 
-    source_fail(source, 1,
-                "the file is no JSON, and begins neither with NAME=VALUE nor with a header that "
-                "has the columns key and value");
+    source_fail(source, 1, "the file %s with a header that has the columns key and value",
+                import_kind_of_name(reader->path) == FILE_TABLE
+                    ? "does not begin"
+                    : "is no JSON, and begins neither with NAME=VALUE nor");
     source->advises_flag |= is_env;
     if (is_env)
         source_extend_error(source, "; if the file has lines NAME=VALUE, add --format env");

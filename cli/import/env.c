@@ -1,4 +1,5 @@
-/* Statements NAME=VALUE, as Compose and dotenv libraries read them.  Variables are refused. */
+/* Statements NAME=VALUE, as Compose and dotenv libraries read them.  A value may refer to an
+ * earlier line, but never to the environment, so that a file means the same on every machine. */
 #include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
@@ -7,9 +8,13 @@
 #include "base/typed.h"
 #include "cli/fields.h"
 #include "cli/import/reader.h"
+#include "cli/import/variables.h"
 
 /* The quoting of an export takes less than four bytes for each of a value. */
 enum { STATEMENT_MAX = 4 * IMPORT_VALUE_MAX + 64 * 1024 };
+
+/* References can double a value with each line, so a short file could fill the memory. */
+enum { EXPANDED_MIB_MAX = 64 };
 
 /* Of the lines so far, outside of quotes.  One CR or CRLF settles it. */
 enum line_ends { ENDS_UNKNOWN, ENDS_LF, ENDS_CR };
@@ -23,8 +28,10 @@ struct env {
     size_t at;
     uint64_t line; /* where the statement begins */
     struct buf name, value;
-    bool has_variable;
-    size_t backticks; /* of the value, outside single quotes */
+    struct env_variables variables;
+    size_t expanded_bytes; /* of all references in the file */
+    const char *objection; /* to a $ of the value, or NULL */
+    size_t backticks;      /* of the value, outside single quotes */
 };
 
 /* --- lines and characters --- */
@@ -134,15 +141,64 @@ static void note_line_end(struct env *env)
 
 /* --- values --- */
 
-/* Adds the byte at the cursor, in a place where others would expand a variable. */
+/* Takes the NAME or {NAME} that follows a $.  The name is empty for any other text. */
+static struct dkv_slice take_reference(struct env *env)
+{
+    struct dkv_slice text = slice_of_buf(&env->text);
+    bool has_braces = peek(env) == '{';
+    size_t begin = env->at + has_braces, end = begin;
+
+    /* Within braces, a dash begins a default value. */
+    for (int c; is_name_character(c = byte_at(text, end)) && c != '-' && (has_braces || c != '.');)
+        end++;
+    if (!begins_variable_name(byte_at(text, begin)) || (has_braces && byte_at(text, end) != '}'))
+        return slice_of("");
+    env->at = end + has_braces;
+    return (struct dkv_slice){env->text.data + begin, end - begin};
+}
+
+/* An error does not show the name, which may be a part of a password. */
+static void add_reference(struct env *env)
+{
+    struct dkv_slice name = take_reference(env), value;
+    bool is_first_use;
+
+    if (name.len == 0) {
+        env->objection = "a $ that is neither $NAME nor ${NAME}";
+    } else if (!env_variables_use(&env->variables, name, &value, &is_first_use)) {
+        env->objection = "a variable that no earlier line of this file sets";
+    } else {
+        env->expanded_bytes += value.len;
+        if (env->expanded_bytes <= (size_t)EXPANDED_MIB_MAX << 20)
+            buf_add(&env->value, value.data, value.len);
+        if (is_first_use && env->reader->on_reference != NULL)
+            env->reader->on_reference(env->reader, name);
+    }
+}
+
+static bool is_at_reference(const struct env *env)
+{
+    int next = byte_at(slice_of_buf(&env->text), env->at + 1);
+
+    return peek(env) == '$' &&
+           (begins_variable_name(next) || next == '{' || next == '(' || next == '$');
+}
+
+/* Adds the reference or the byte at the cursor, which is outside single quotes. */
 static void add_expandable(struct env *env)
 {
-    int c = peek(env), next = byte_at(slice_of_buf(&env->text), ++env->at);
+    bool is_reference = is_at_reference(env);
+    uint8_t c = env->text.data[env->at++];
 
-    if (c == '$' && (begins_variable_name(next) || next == '{' || next == '(' || next == '$'))
-        env->has_variable = true;
+    if (is_reference) {
+        add_reference(env);
+        return;
+    }
+    /* Only some programs take this for an escape outside quotes. */
+    if (c == '\\' && is_at_reference(env))
+        env->objection = "a backslash before a variable";
     env->backticks += c == '`';
-    buf_add_u8(&env->value, (uint8_t)c);
+    buf_add_u8(&env->value, c);
 }
 
 static bool read_unquoted(struct env *env, bool follows_space)
@@ -265,16 +321,21 @@ static bool read_value(struct env *env)
     bool follows_space = skip_spaces(env), is_quoted = peek(env) == '"' || peek(env) == '\'';
 
     buf_reset(&env->value);
-    env->has_variable = false;
+    env->objection = NULL;
     env->backticks = 0;
     if (is_quoted ? !read_quoted(env) : !read_unquoted(env, follows_space))
         return false;
-    if (env->has_variable || env->backticks > 1)
-        return source_fail(
-            env->source, env->line,
-            "the value has a variable or a command, after $ or in backticks, which "
-            "dkvctl does not expand; write the result in its place, or keep the text "
-            "by putting the value in single quotes");
+    if (env->backticks > 1)
+        env->objection = "a command in backticks";
+    if (env->objection != NULL)
+        return source_fail(env->source, env->line,
+                           "the value has %s, which dkvctl does not expand; write the result in "
+                           "its place, or keep the text by putting the value in single quotes",
+                           env->objection);
+    if (env->expanded_bytes > (size_t)EXPANDED_MIB_MAX << 20)
+        return source_fail(env->source, env->line,
+                           "the variables of this file expand to more than %d MiB",
+                           EXPANDED_MIB_MAX);
     return text_is_utf8(buf_to_text(&env->value), env->value.len) ||
            source_fail_advising(env->source, env->line,
                                 "the value is not UTF-8; " IMPORT_ENCODING_ADVICE);
@@ -359,6 +420,7 @@ static bool read_statement(struct env *env)
     if (!read_value(env) || !import_deliver(env->reader, slice_of_buf(&env->name), false,
                                             slice_of_buf(&env->value), env->line))
         return import_blame_key(env->reader, slice_of_buf(&env->name));
+    env_variables_set(&env->variables, slice_of_buf(&env->name), slice_of_buf(&env->value));
     return true;
 }
 
@@ -366,8 +428,10 @@ bool import_env(struct import_reader *reader)
 {
     struct env env = {.reader = reader, .source = &reader->source};
 
+    env_variables_init(&env.variables);
     while (source_peek(env.source) != EOF && read_statement(&env))
         note_line_end(&env);
+    env_variables_fini(&env.variables);
     buf_fini(&env.text);
     buf_fini(&env.name);
     buf_fini(&env.value);

@@ -9,8 +9,9 @@
 
 struct import_operand {
     const char *name;
-    uint64_t end;      /* the number of records up to its end */
-    bool may_be_reply; /* A server's error could have been read as its keys. */
+    uint64_t end;              /* the number of records up to its end */
+    bool may_be_reply;         /* A server's error could have been read as its keys. */
+    struct key_set referenced; /* the whole keys whose values its other values have expanded */
 };
 
 /* Zero it, and set the first field. */

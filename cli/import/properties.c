@@ -1,6 +1,7 @@
 /* Java's .properties, as Properties.load reads them.  Keys and values are delivered in UTF-8. */
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/assert.h"
 #include "base/text.h"
@@ -21,14 +22,12 @@ enum {
 struct properties {
     struct import_reader *reader;
     struct source *source;
-    bool has_separator;     /* Any key is followed by = or a colon. */
     uint64_t document_line; /* of the first separator of documents after an entry, or 0 */
 
     struct buf entry; /* one logical line, which still has its escapes */
     size_t at;
     uint64_t line; /* where it begins */
     struct buf key, value;
-    int separator; /* the byte after the key and its spaces */
 };
 
 /* --- lines --- */
@@ -82,15 +81,6 @@ static bool add_line(struct properties *p)
         source_take(source);
     p->entry.len -= is_escaped;
     return is_escaped;
-}
-
-/* Only the file's name has chosen Java's rules, and its author may have meant those of .env. */
-static bool allow_java_rule(struct properties *p, const char *effect)
-{
-    return !p->reader->is_guessed ||
-           source_fail_advising(
-               p->source, p->line,
-               "%s, as in Java; add --format properties if that is meant, or --format env", effect);
 }
 
 /* --- characters --- */
@@ -152,10 +142,6 @@ static bool add_character(struct properties *p, struct buf *to)
         return add_unicode_escape(p, to);
     p->at += 1 + (size_t)is_escaped;
     letter = is_escaped ? strchr(letters, c) : NULL;
-    /* Properties.store writes a backslash only before these, and people also before quotes. */
-    if (is_escaped && letter == NULL && strchr("\\:=#! \"'", c) == NULL &&
-        !allow_java_rule(p, "a backslash would be dropped"))
-        return false;
     buf_add_u8(to, letter != NULL ? (uint8_t)meanings[letter - letters] : c);
     return true;
 }
@@ -173,78 +159,50 @@ static void skip_spaces(struct properties *p)
         p->at++;
 }
 
+/* Any text is valid for Java, so a server's error page would pass for settings.  Keys of
+ * translations may begin with {0} or <none>, so one character is no sign. */
+static const char *other_format_of(const struct properties *p)
+{
+    struct dkv_slice line = typed_trim(slice_of_buf(&p->entry));
+    const char *text = line.data;
+    size_t html_len = strlen("<html");
+
+    if (slice_is(line, "{") || slice_begins_with(line, "{\"") || slice_begins_with(line, "{ \""))
+        return "JSON";
+    if (slice_begins_with(line, "<!") || slice_begins_with(line, "<?xml") ||
+        (line.len > html_len && strncasecmp(text, "<html", html_len) == 0))
+        return "HTML or XML";
+    return NULL;
+}
+
 static bool read_key(struct properties *p)
 {
+    const char *other_format = p->reader->count == 0 ? other_format_of(p) : NULL;
+
     buf_reset(&p->key);
-    /* Any text is valid for Java, so a server's error page would pass for settings. */
-    if (p->reader->count == 0 && (peek(p) == '<' || peek(p) == '{'))
+    if (other_format != NULL)
         return source_fail(p->source, p->line,
                            "this looks like %s; if it is a key, write a backslash before the %c",
-                           peek(p) == '<' ? "HTML or XML" : "JSON", peek(p));
+                           other_format, peek(p));
     while (peek(p) != EOF && !is_space(peek(p)) && !is_separator(peek(p))) {
         if (!add_character(p, &p->key))
             return false;
     }
     skip_spaces(p);
-    if (slice_is(slice_of_buf(&p->key), "export") && !is_separator(peek(p)) &&
-        !allow_java_rule(p, "\"export\" would be the key"))
-        return false;
-    p->separator = peek(p);
     p->reader->has_equals_sign |= peek(p) == '=';
-    p->has_separator |= is_separator(peek(p));
     p->at += is_separator(peek(p));
     skip_spaces(p);
-    return true;
-}
-
-/* A value such as #fff is a colour. */
-static bool has_comment(struct dkv_slice value)
-{
-    if (slice_begins_with(value, "\"") || slice_begins_with(value, "'")) {
-        const char *text = value.data, end[] = {text[0], '#'};
-
-        if (memmem(text + 1, value.len - 1, end, sizeof(end)) != NULL)
-            return true;
-    }
-    return slice_begins_with(value, "# ") || memmem(value.data, value.len, " #", 2) != NULL ||
-           memmem(value.data, value.len, "\t#", 2) != NULL;
-}
-
-static bool check_value(struct properties *p)
-{
-    struct dkv_slice value = {p->entry.data + p->at, p->entry.len - p->at};
-    struct dkv_slice trimmed = typed_trim(value);
-    const uint8_t *bytes = value.data;
-
-    if ((peek(p) == '"' || peek(p) == '\'') && typed_is_quoted(trimmed))
-        return allow_java_rule(p, "the quotes would be part of the value");
-    if (has_comment(value))
-        return allow_java_rule(p, "the text from # on would be part of the value");
-    if (value.len > 3 && bytes[1] == ':' && bytes[2] == '\\' && bytes[3] != '\\')
-        return allow_java_rule(p, "the path's backslash would begin an escape");
     return true;
 }
 
 static bool read_value(struct properties *p)
 {
     buf_reset(&p->value);
-    if (!check_value(p))
-        return false;
     while (peek(p) != EOF) {
         if (!add_character(p, &p->value))
             return false;
     }
     return true;
-}
-
-/* For Java, any sentence is a key with a value, such as "fatal: not found".  One line of that form
- * is ambiguous, but several with colons are settings. */
-static bool is_prose(struct properties *p)
-{
-    bool is_sentence = p->separator == ':' && strchr(buf_to_text(&p->key), '.') == NULL &&
-                       strchr(buf_to_text(&p->value), ' ') != NULL;
-
-    return !p->has_separator || (p->reader->count == 1 && is_sentence);
 }
 
 static bool check_entry(struct properties *p)
@@ -283,10 +241,6 @@ bool import_properties(struct import_reader *reader)
 
     while (source_peek(p.source) != EOF && read_entry(&p))
         continue;
-    if (reader->is_guessed && reader->count > 0 && is_prose(&p))
-        (void)source_fail_advising(p.source, 1,
-                                   "no key is followed by =, so this may be a server's error; if "
-                                   "it has settings, add --format properties");
     buf_fini(&p.entry);
     buf_fini(&p.key);
     buf_fini(&p.value);

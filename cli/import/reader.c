@@ -5,13 +5,13 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 #include "base/text.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "cli/fields.h"
 #include "cli/import/advice.h"
+#include "cli/import/file_name.h"
 #include "cli/term/escape.h"
 #include "conf/units.h"
 
@@ -115,13 +115,6 @@ void import_mention(struct import_reader *reader, struct dkv_slice name)
 
 /* --- the format --- */
 
-bool import_has_suffix(const struct import_reader *reader, const char *suffix)
-{
-    const char *dot = reader->path != NULL ? strrchr(reader->path, '.') : NULL;
-
-    return dot != NULL && strcasecmp(dot, suffix) == 0;
-}
-
 bool import_begins_section(struct dkv_slice text)
 {
     const uint8_t *bytes = text.data;
@@ -194,9 +187,8 @@ static bool is_json(const struct source *source)
     return (first != '#' && (second == '"' || second == '{')) || !import_csv_has_header(source);
 }
 
-/* The formats of records and tables come first, so that env and json take no file from them.
- * IMPORT_AUTO stands for JSON records, whose reader tells their formats apart. */
-static enum import_format recognize(struct source *source, const char **advice_out)
+/* IMPORT_AUTO stands for JSON records, whose reader tells their formats apart. */
+static enum import_format recognize_json(struct source *source, const char **advice_out)
 {
     static const char json_advice[] = "if the file is one object of settings, add --format json";
     static const char response_advice[] =
@@ -204,10 +196,6 @@ static enum import_format recognize(struct source *source, const char **advice_o
     size_t at = 0;
     int first = next_visible(source, &at);
 
-    if (import_env_is_recognized(source))
-        return import_csv_has_header(source) ? IMPORT_CSV : IMPORT_ENV;
-    if (!is_json(source))
-        return IMPORT_CSV;
     /* A comment that does not end within the window may still precede an object. */
     if (first != '{' && (first != EOF || memchr(source->text, '/', source->len) == NULL))
         return IMPORT_AUTO;
@@ -219,6 +207,14 @@ static enum import_format recognize(struct source *source, const char **advice_o
         return IMPORT_JSON;
     *advice_out = json_advice;
     return IMPORT_AUTO;
+}
+
+/* The formats of records and tables come first, so that env and json take no file from them. */
+static enum import_format recognize(struct source *source, const char **advice_out)
+{
+    if (import_env_is_recognized(source))
+        return import_csv_has_header(source) ? IMPORT_CSV : IMPORT_ENV;
+    return is_json(source) ? recognize_json(source, advice_out) : IMPORT_CSV;
 }
 
 bool import_is_recognized_as(FILE *file, enum import_format format)
@@ -233,15 +229,10 @@ bool import_is_recognized_as(FILE *file, enum import_format format)
     return is_recognized;
 }
 
-static bool choose_format(struct import_reader *reader)
+static bool choose_by_content(struct import_reader *reader)
 {
     struct source *source = &reader->source;
 
-    /* Only the name tells .properties from .env, since most lines are valid in both. */
-    if (import_has_suffix(reader, ".properties") && !begins_with_bracket(source)) {
-        reader->format = IMPORT_PROPERTIES;
-        return true;
-    }
     reader->format = recognize(source, &reader->advice);
     if (reader->format == IMPORT_CSV && import_env_is_recognized(source))
         return source_fail_advising(
@@ -250,6 +241,33 @@ static bool choose_format(struct import_reader *reader)
             "table too; add --format env or --format csv");
     return reader->format != IMPORT_CSV || import_csv_has_header(source) ||
            advice_refuse_unknown(reader);
+}
+
+/* Many lines are valid in several formats with different values, so the name comes first. */
+static bool choose_format(struct import_reader *reader)
+{
+    switch (import_kind_of_name(reader->path)) {
+    case FILE_ENV:
+        reader->format = IMPORT_ENV;
+        return true;
+    case FILE_PROPERTIES:
+        reader->format = IMPORT_PROPERTIES;
+        return true;
+    case FILE_TABLE:
+        reader->format = IMPORT_CSV;
+        return import_csv_has_header(&reader->source) || advice_refuse_unknown(reader);
+    case FILE_JSON:
+        reader->format = recognize_json(&reader->source, &reader->advice);
+        return true;
+    case FILE_STRUCTURED:
+        return source_fail(
+            &reader->source, 0,
+            "dkvctl does not split TOML, YAML, INI or HCL into keys; " IMPORT_DIRECTORY_ADVICE);
+    case FILE_CONF:
+    case FILE_UNKNOWN:
+        break;
+    }
+    return choose_by_content(reader);
 }
 
 /* --- the file --- */
@@ -276,11 +294,10 @@ bool import_read(struct import_reader *reader, FILE *file)
     bool is_good = source_open(source, file, reader->encoding);
     bool suits_directory = is_good && advice_suits_directory(reader);
 
-    reader->is_guessed = reader->format == IMPORT_AUTO;
     if (is_good && source->len >= 3 && memcmp(source->text, "```", 3) == 0)
         is_good =
             source_fail(source, 1, "this is a Markdown fence; remove it and the one at the end");
-    if (is_good && reader->is_guessed)
+    if (is_good && reader->format == IMPORT_AUTO)
         is_good = choose_format(reader);
     suits_directory &= is_good;
     if (is_good)

@@ -1,5 +1,6 @@
 /* Reads the keys and values of a file to import, and prints nothing.  Its memory is constant, but
- * for a hash of each key in the format json.  docs/dkvctl.md describes the formats. */
+ * for a hash of each key in the format json, and the records of the format env.  docs/dkvctl.md
+ * describes the formats. */
 #ifndef CLI_IMPORT_READER_H
 #define CLI_IMPORT_READER_H
 
@@ -39,7 +40,7 @@ enum { IMPORT_WARNING_SIZE = 512 };
 /* Zero it, set the fields up to `context`, and call import_read. */
 struct import_reader {
     enum import_format format; /* afterwards, the one that the file has */
-    const char *path;          /* Its suffix may tell the format.  It may be NULL. */
+    const char *path;          /* A suffix of its name decides the format.  It may be NULL. */
     const char *encoding;      /* NULL for UTF-8, or what a byte order mark says */
     bool has_prefix;           /* the caller adds one, so a name in the format json may be empty */
     bool takes_leased;         /* Otherwise a record with a lease and no ttl is only mentioned. */
@@ -48,6 +49,8 @@ struct import_reader {
                       uint64_t line);
     /* Borrows a name that the file has without a value.  It may be NULL. */
     void (*on_mention)(struct import_reader *reader, struct dkv_slice name);
+    /* Borrows the name of an earlier record that a value has expanded.  It may be NULL. */
+    void (*on_reference)(struct import_reader *reader, struct dkv_slice name);
     void *context;
 
     struct source source;
@@ -55,7 +58,6 @@ struct import_reader {
     uint64_t ttl_ms;      /* of the record that on_record() gets; 0: none */
     uint64_t leased;      /* records that were left out */
     bool has_equals_sign; /* A name of a .env or .properties file is followed by one. */
-    bool is_guessed;      /* no format was given */
     const char *advice;   /* names the flag for another format that the file may have, or is NULL */
     char warnings[IMPORT_LOSS_COUNT][IMPORT_WARNING_SIZE]; /* the first of each kind, or empty */
 };
@@ -87,7 +89,6 @@ void import_warn(struct import_reader *reader, enum import_loss loss, uint64_t l
 bool import_decode_base64(struct import_reader *reader, struct dkv_slice text, const char *what,
                           uint64_t line, struct buf *to);
 
-bool import_has_suffix(const struct import_reader *reader, const char *suffix);
 /* Whether the text begins like a section of TOML or INI, and so is no array of records. */
 bool import_begins_section(struct dkv_slice text);
 

@@ -614,16 +614,29 @@ def test_prune_spares_what_the_input_names_without_a_value(node):
 
 
 def test_the_name_of_a_file_tells_properties_and_yaml(node):
-    root = folder({"a.properties": b"url=a\\:b#c\n", "json.properties": b'{"b": "1"}', "empty.properties": b"! none",
+    root = folder({"a.properties": b"url=a\\:b#c\n", "b.json": b'{"b": "1"}', "empty.properties": b"! none",
                    "error.properties": b"404: Not Found", "flat.toml": b'c = "2"\n', "yaml/app.yaml": b"a: 1\n",
                    "list.toml": b"a = [\n  1,\n]\n"})
     command = ["apply", "--prune", "--prefix", "java/"]
-    ctl(node, *command, *(root / name for name in ("a.properties", "json.properties", "empty.properties", "flat.toml")))
+    ctl(node, *command, *(root / name for name in ("a.properties", "b.json", "empty.properties")))
     ctl(node, "import", "--prefix", "java/", "--format", "properties", "-", stdin="d \\u00e9")
     ctl(node, *command, root / "error.properties", code=1, says="a server's error")
-    for name in "yaml/app.yaml", "list.toml":
+    for name in "yaml/app.yaml", "list.toml", "flat.toml":
         assert "--format" not in ctl(node, *command, root / name, code=1, says="put it into a directory").stderr
-    equal(values(node, "java/"), {b"java/url": b"a:b#c", b"java/b": b"1", b"java/c": b"2", b"java/d": "é".encode()})
+    equal(values(node, "java/"), {b"java/url": b"a:b#c", b"java/b": b"1", b"java/d": "é".encode()})
+
+
+def test_a_later_input_may_not_override_a_name_that_was_expanded(node):
+    root = folder({"base.env": b"HOST=a\nURL=//$HOST\n", "port.env": b"PORT=1\nURL=:$PORT\n", "host.env": b"HOST=b\n",
+                   "host.json": b'{"HOST": "b"}', "files/HOST": b"b", "use.env": b"NAME=$HOST\n"})
+    command = ["apply", "--prefix", "refer/"]
+    for name in "host.env", "host.json", "files":
+        errors = ctl(node, *command, root / "base.env", root / "port.env", root / name, code=1, says="overrides").stderr
+        assert "base.env refers to" in errors and "HOST" in errors, errors
+    ctl(node, *command, root / "base.env", root / "use.env", code=1, says="no earlier line")
+    equal(values(node, "refer/"), {})
+    ctl(node, *command, root / "host.env", root / "base.env", root / "port.env")
+    equal(values(node, "refer/"), {b"refer/HOST": b"a", b"refer/PORT": b"1", b"refer/URL": b":1"})
 
 
 def random_input(rng):

@@ -235,56 +235,74 @@ static void reads_properties(void **state)
         assert_has(read_as(IMPORT_PROPERTIES, cases[i][0]), cases[i][1]);
 }
 
-/* The error, or nothing. */
-static const char *objection_to_properties(const char *text, enum import_format format)
+/* The records, or the error. */
+static const char *read_named(const char *path, const char *text)
 {
     FILE *file = fmemopen((char *)text, strlen(text), "r");
     bool is_good;
 
     assert_non_null(file);
-    reader =
-        (struct import_reader){.format = format, .path = "app.properties", .on_record = collect};
+    reader = (struct import_reader){.path = path, .on_record = collect};
+    buf_reset(&records);
     is_good = import_read(&reader, file);
     assert_int_equal(fclose(file), 0);
-    return is_good ? "" : reader.source.error;
+    return is_good ? buf_to_text(&records) : reader.source.error;
 }
 
-static void only_the_name_does_not_make_any_text_properties(void **state)
+static void a_file_named_properties_has_the_values_of_java(void **state)
 {
     static const char *const cases[][2] = {
-        {"a=1\nb=\\d+", "line 2: a backslash would be dropped"},
-        {"a=b\\.c", "line 1: a backslash would be dropped"},
-        {"a=C:\\temp", "line 1: the path's backslash"},
-        {"a = \"x y\"", "line 1: the quotes would be part"},
-        {"a='x'", "line 1: the quotes would be part"},
-        {"a=v # note", "line 1: the text from # on"},
-        {"a=v\t#note", "line 1: the text from # on"},
-        {"a=1 #note", "line 1: the text from # on"},
-        {"a=\"x\" #note", "line 1: the text from # on"},
-        {"a=\"x\"#note", "line 1: the text from # on"},
-        {"a= # note", "line 1: the text from # on"},
-        {"export A=1\nB=2", "line 1: \"export\" would be the key"},
-        {"Not found.\n", "no key is followed by ="},
-        {"fatal: path 'a' does not exist", "no key is followed by ="},
-        {"Not found.\nTry again.\n", "no key is followed by ="},
-        {"export A=1", "--format env"}};
-    static const char *const usual[] = {"a=jdbc\\:h2\\\\x\\u00e9\\n\nb = #fff\nexport = 1",
-                                        "a it's \\#1\nb\\ c:Error:\\n\\!\\=\nd=",
-                                        "# nothing\n",
-                                        "port: 8080",
-                                        "a=orders#2\nb='{0}' is taken",
-                                        "host: Alpha",
-                                        "host: Alpha\nname: My shop",
-                                        "app.name: My Shop",
-                                        "a=it\\'s"};
+        {"a=b\\.c", "a=b.c|"},         {"a=C:\\temp", "a=C:\\temp|"},
+        {"a = \"x y\"", "a=\"x y\"|"}, {"a=v # note", "a=v # note|"},
+        {"export A=1", "export=A=1|"}, {"name: My shop", "name=My shop|"},
+        {"a 1\nb", "a=1|b=|"},         {"{0}\\ ago=vor {0}", "{0} ago=vor {0}|"},
+        {"<none>=-", "<none>=-|"},     {"[db]\na=$b", "[db]=|a=$b|"}};
 
     (void)state;
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        assert_has(objection_to_properties(cases[i][0], IMPORT_AUTO), cases[i][1]);
-        assert_string_equal(objection_to_properties(cases[i][0], IMPORT_PROPERTIES), "");
-    }
-    for (size_t i = 0; i < sizeof(usual) / sizeof(usual[0]); i++)
-        assert_string_equal(objection_to_properties(usual[i], IMPORT_AUTO), "");
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+        assert_string_equal(read_named("app.properties", cases[i][0]), cases[i][1]);
+    assert_has(read_named("app.properties", "a=1\n#---\na=2"), "for Spring");
+    assert_has(read_named("app.properties", "{\n\"a\": 1}"), "looks like JSON");
+    assert_has(read_named("app.properties", "<!DOCTYPE html>"), "looks like HTML");
+}
+
+static void the_name_decides_the_format(void **state)
+{
+    static const char *const cases[][3] = {{"a.toml", "a = \"1\"", "does not split TOML"},
+                                           {"A.TOML.dist", "a = 1", "does not split TOML"},
+                                           {".env.yml", "a=1", "does not split TOML"},
+                                           {"a.ini", "a = 1 ; one", "does not split TOML"},
+                                           {"a.toml.env", "a = \"1\"", "a=1|"},
+                                           {"a.toml/b", "a = \"1\"", "a=1|"},
+                                           {"a.conf", "A=1", "A=1|"},
+                                           {".env.local", "BARE\nA: 1", "A=1|"},
+                                           {"a.properties.tmpl", "a='1'", "a='1'|"},
+                                           {"a.csv", "A=1\nkey,value\nb,2", "b=2|"},
+                                           {"a.csv", "b,2", "does not begin with a header"},
+                                           {"a.json", "{\"a\": 1}", "a=1|"},
+                                           {"a.json", "A=1", "line 1: "}};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+        assert_has(read_named(cases[i][0], cases[i][1]), cases[i][2]);
+}
+
+static void env_expands_earlier_lines(void **state)
+{
+    struct buf text = {0};
+
+    (void)state;
+    assert_string_equal(read_settings("references.env"),
+                        "HOST=db|db.port=5432|EMPTY=|URL=db:5432/db.x-db|TITLE=db ' db#1|"
+                        "TEXT=$HOST `a`|COPY=$HOST `a`|HOST=db2|LAST=db2 $HOST $1 db$HOST|");
+    buf_add_text(&text, "A=0123456789\n");
+    for (int i = 0; i < 16; i++)
+        buf_add_text(&text, "A=$A$A\n");
+    buf_add_text(&text, "B=");
+    for (int i = 0; i < 200; i++)
+        buf_add_text(&text, "$A");
+    assert_has(read_text(buf_to_text(&text)), "line 18: the variables of this file expand to");
+    buf_fini(&text);
 }
 
 static void only_a_format_that_works_is_advised(void **state)
@@ -352,12 +370,20 @@ static void bad_settings_name_line_and_cause(void **state)
         {"A=1\n;B=2\n", "line 2: expected NAME=VALUE"},
         {"A=1\n=2\n", "line 2: the key is empty"},
         {"A=1\n\ufeffB=2\n", "line 2: the name has the invisible character U+FEFF"},
-        {"A=1\nB=x${A}\n", "line 2: the value has a variable"},
-        {"A=\"$B\"\n", "line 1: the value has a variable"},
-        {"A=$(date)\n", "line 1: the value has a variable"},
+        {"B=x${A}\nA=1\n", "line 1: the value has a variable that no earlier line"},
+        {"A=\"$PATH\"\n", "line 1: the value has a variable that no earlier line"},
+        {"A=$A\n", "line 1: the value has a variable that no earlier line"},
+        {"A=1\nB\nC=$B\n", "line 3: the value has a variable that no earlier line"},
+        {"A=1\nB=$A_1\n", "line 2: the value has a variable that no earlier line"},
+        {"A=1\nB=${A:-2}\n", "line 2: the value has a $ that is neither"},
+        {"A=1\nA-2=1\nB=${A-2}\n", "line 3: the value has a $ that is neither"},
+        {"A=1\nB=\"${A\"\n", "line 2: the value has a $ that is neither"},
+        {"A=1\nB=$$A\n", "line 2: the value has a $ that is neither"},
+        {"A=1\nB=\\$A\n", "line 2: the value has a backslash before a variable"},
+        {"A=$(date)\n", "line 1: the value has a $ that is neither"},
         {"A= `one\nB=two`\n", "line 1: a backtick"},
-        {"A=x`date`\n", "line 1: the value has a variable or a command"},
-        {"A=\"`date`\"\n", "line 1: the value has a variable or a command"},
+        {"A=x`date`\n", "line 1: the value has a command"},
+        {"A=\"`date`\"\n", "line 1: the value has a command"},
         {"A= #fff\n", "line 1: the text from # on"},
         {"A=caf\xe9\n", "line 1: the value is not UTF-8"},
         {"{\"a\":{\"b\":1},\n\"a/b\":2}", "line 2: the object has this key twice (key \"a/b\")"},
@@ -403,6 +429,7 @@ static void errors_quote_no_value(void **state)
                                         "{\"key\":\"a\",\"value\" \"secret\"}",
                                         "{\"key\":\"a\",\"value_b64\":\"secret\"}",
                                         "A=\"secret",
+                                        "A=my$secret",
                                         "A='secret's'",
                                         "key,value\na,secret,secret"};
 
@@ -567,7 +594,9 @@ int main(void)
         cmocka_unit_test(options_settle_what_is_ambiguous),
         cmocka_unit_test(reads_env),
         cmocka_unit_test(reads_properties),
-        cmocka_unit_test(only_the_name_does_not_make_any_text_properties),
+        cmocka_unit_test(a_file_named_properties_has_the_values_of_java),
+        cmocka_unit_test(the_name_decides_the_format),
+        cmocka_unit_test(env_expands_earlier_lines),
         cmocka_unit_test(only_a_format_that_works_is_advised),
         cmocka_unit_test(reads_one_json_object),
         cmocka_unit_test(json_settings_may_have_comments_and_trailing_commas),
