@@ -214,7 +214,7 @@ static bool copy_from_neighbors(struct pass *pass, int fd, const char *path)
 /* In a first export, the umask has decided the mode. */
 static bool give_to_owner(const struct pass *pass, int fd)
 {
-    return pass->owner == (uid_t)-1 || fchown(fd, pass->owner, (gid_t)-1) == 0;
+    return pass->owner == (uid_t)-1 || permissions_offer(fd, pass->owner);
 }
 
 static bool keep_permissions(struct pass *pass, int fd, const char *path)
@@ -293,10 +293,9 @@ static bool write_file(struct pass *pass, const char *path, struct dkv_slice byt
 static int refuse_write(struct pass *pass)
 {
     if (errno == EPERM)
-        return refuse_key(
-            pass, CTL_FAILED, pass->path.len,
-            "its file cannot keep its owner and group; run the export as root, or for "
-            "the directory's own group, let root run chmod g+s on the directory");
+        return refuse_key(pass, CTL_FAILED, pass->path.len,
+                          "its file cannot keep its group; run the export as root, or for "
+                          "the directory's own group, let root run chmod g+s on the directory");
     return refuse_key(pass, exit_of_errno(errno), pass->path.len, strerror(errno));
 }
 

@@ -34,34 +34,45 @@ static bool copy_attribute(int from, int to, const char *name)
            fsetxattr(to, name, wanted, (size_t)len, 0) == 0;
 }
 
+/* Whether the group decides who may read.  Files of an export are replaced, and not written. */
 static bool has_rights_for_group(int fd, mode_t mode)
 {
-    return (mode >> 3 & S_IRWXO) != (mode & S_IRWXO) ||
+    return ((mode >> 3 ^ mode) & (S_IROTH | S_IXOTH)) != 0 ||
            !is_absent(fgetxattr(fd, ACCESS_ACL, NULL, 0));
 }
 
-/* A user may be unable to give a group.  It is not missed if it has just the rights of others, or
- * if the folder above lets in the same users, so that this one can be open to all who reach it. */
+/* A user namespace answers EINVAL for an id that it does not map. */
+static bool is_forbidden(void)
+{
+    return errno == EPERM || errno == EINVAL;
+}
+
+bool permissions_offer(int fd, uid_t owner)
+{
+    return fchown(fd, owner, (gid_t)-1) == 0 || is_forbidden();
+}
+
+/* A user may be unable to give a group.  It is not missed if it reads just as others do, or if the
+ * folder above lets in the same users, so that this one can be open to all who reach it. */
 static bool copy_owner(int from, int to, struct stat *wanted, bool needs_group)
 {
     struct stat present;
 
-    if (fstat(to, &present) != 0)
+    if (fstat(to, &present) != 0 ||
+        (wanted->st_uid != present.st_uid && !permissions_offer(to, wanted->st_uid)))
         return false;
-    if ((wanted->st_uid == present.st_uid && wanted->st_gid == present.st_gid) ||
-        fchown(to, wanted->st_uid, wanted->st_gid) == 0)
+    if (wanted->st_gid == present.st_gid || fchown(to, (uid_t)-1, wanted->st_gid) == 0)
         return true;
-    if (errno != EPERM || wanted->st_uid != present.st_uid)
+    if (!is_forbidden())
         return false;
-    if (!needs_group) {
-        wanted->st_mode &= ~(mode_t)S_IWGRP;
-        wanted->st_mode |= wanted->st_mode >> 3 & (S_IROTH | S_IXOTH);
-        return true;
+    if (needs_group && has_rights_for_group(from, wanted->st_mode)) {
+        errno = EPERM;
+        return false;
     }
-    if (!has_rights_for_group(from, wanted->st_mode))
-        return true;
-    errno = EPERM;
-    return false;
+    if ((wanted->st_mode & S_IWOTH) == 0)
+        wanted->st_mode &= ~(mode_t)S_IWGRP;
+    wanted->st_mode |= wanted->st_mode >> 3 & (S_IROTH | S_IXOTH);
+    return true;
 }
 
 /* A chmod by a user outside the group clears a folder's setgid, by which its files get that group. */

@@ -5,8 +5,11 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
+/* Gives an open file to that owner if the caller may, which as a rule only root does.  Otherwise it
+ * stays the caller's.  False with errno. */
+bool permissions_offer(int fd, uid_t owner);
 /* Gives an open file the owner, group, ACL and SELinux label of another, and those bits of its mode
- * that are in `kept`.  False with errno. */
+ * that are in `kept`.  The owner is only offered.  False with errno. */
 bool permissions_copy(int from, int to, mode_t kept);
 /* Makes a folder with the permissions of `model`, the bits of `added`, and all rights for the owner.
  * One that can be reached only through `model` does without a group that the caller cannot give.

@@ -24,8 +24,7 @@
 #define OWN  "..dkv-"
 #define WORK OWN "work"
 
-/* These are in the work directory.  The folder is being written or removed, so it holds nothing of
- * a user. */
+/* These are in the work directory.  The folder is being written, so it holds nothing of a user. */
 #define SCRATCH "scratch"
 /* These links become ..data.  The second exists until the check has passed. */
 #define NEXT     "next"
@@ -39,7 +38,8 @@ enum { LINK_SIZE = sizeof(MANIFEST_FOLDER "/") + NAME_MAX, LOCK_POLL_US = 10000 
 struct visit {
     const struct swap *swap;
     struct manifest manifest;
-    struct buf why; /* for a failure that errno does not explain */
+    struct buf why;   /* for a failure that errno does not explain */
+    bool has_skipped; /* an old version that this user may not remove */
 };
 
 static int fail(const char *verb, const char *path)
@@ -159,14 +159,7 @@ static int make_version(const struct swap *swap, int *fd_out)
 {
     *fd_out =
         permissions_make_folder(swap->work, SCRATCH, swap->directory, S_IXGRP | S_IXOTH, true);
-    if (*fd_out >= 0)
-        return CTL_OK;
-    if (errno != EPERM)
-        return fail("write", swap->path);
-    return say_error(exit_of_errno(errno),
-                     "cannot keep the owner, group and mode of %s: %s; run the export as root, or "
-                     "export to a new folder in it",
-                     swap->path, strerror(errno));
+    return *fd_out >= 0 ? CTL_OK : fail("write", swap->path);
 }
 
 /* --- links --- */
@@ -197,8 +190,8 @@ static bool is_in_order(void *context, const char *name)
 {
     const struct swap *swap = ((const struct visit *)context)->swap;
 
-    return text_is(name, MANIFEST_FOLDER) || text_is(name, swap->version) || text_is(name, WORK) ||
-           exists(swap->present, name);
+    return text_is(name, MANIFEST_FOLDER) || is_version(name) || text_is(name, WORK) ||
+           text_is(name, MANIFEST_LOST_AND_FOUND) || exists(swap->present, name);
 }
 
 bool swap_is_linked(const struct swap *swap)
@@ -213,7 +206,7 @@ static bool add_link(void *context, const char *name)
 {
     struct visit *visit = context;
 
-    return make_link(visit->swap->directory, name) || (errno == EEXIST && has_link(visit, name)) ||
+    return has_link(visit, name) || make_link(visit->swap->directory, name) ||
            blame(visit, "", slice_of(name));
 }
 
@@ -267,7 +260,8 @@ int swap_take_back(struct swap *swap)
 
 static bool needs_adoption(const struct swap *swap, const char *name)
 {
-    return !swap_reserves(slice_of(name)) && !is_link(swap->directory, name);
+    return !swap_reserves(slice_of(name)) && !text_is(name, MANIFEST_LOST_AND_FOUND) &&
+           !is_link(swap->directory, name);
 }
 
 static bool is_exported(void *context, const char *name)
@@ -341,9 +335,14 @@ static bool remove_if_old(void *context, const char *name)
     if (!is_version(name) || (swap->present >= 0 && text_is(name, swap->version)))
         return remove_if_dangling(visit, name);
     (void)snprintf(folder, sizeof(folder), "%s/", name);
-    return has_only_exported_files(visit, name, folder) &&
-           renameat(swap->directory, name, swap->work, SCRATCH) == 0 &&
-           tree_remove(swap->work, SCRATCH);
+    if (has_only_exported_files(visit, name, folder) && tree_remove(swap->directory, name))
+        return true;
+    if (errno != EACCES && errno != EPERM)
+        return false;
+    /* The files of another user's export must not stop all later ones. */
+    buf_reset(&visit->why);
+    visit->has_skipped = true;
+    return true;
 }
 
 static bool tidy(struct visit *visit)
@@ -538,6 +537,9 @@ void swap_close(struct swap *swap)
         (!tidy(&visit) || unlinkat(swap->directory, WORK, AT_REMOVEDIR) != 0) && errno != ENOENT)
         say_warning("old files stay in %s: %s", swap->path,
                     visit.why.len > 0 ? buf_to_text(&visit.why) : strerror(errno));
+    if (visit.has_skipped)
+        say_warning("old files stay in a folder %s/" OWN "NUMBER, which only its owner may remove",
+                    swap->path);
     if (swap->work >= 0 && swap->is_new && swap->present < 0)
         (void)rmdir(swap->path);
     close_descriptor(&swap->work);

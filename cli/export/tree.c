@@ -219,12 +219,19 @@ static bool remove_entry(struct walk *walk, int parent, const char *name, mode_t
            (errno == EACCES && fchmod(parent, S_IRWXU) == 0 && unlinkat(parent, name, flags) == 0);
 }
 
+static bool remove_unless_manifest(struct walk *walk, int parent, const char *name, mode_t mode)
+{
+    return slice_is(slice_of_buf(&walk->path), MANIFEST_NAME) ||
+           remove_entry(walk, parent, name, mode);
+}
+
 bool tree_remove(int parent, const char *name)
 {
     struct stat facts;
 
     if (fstatat(parent, name, &facts, AT_SYMLINK_NOFOLLOW) != 0)
         return errno == ENOENT;
-    return walk_tree((struct walk){.visit = remove_entry}, parent, name, NULL) &&
+    return walk_tree((struct walk){.visit = remove_unless_manifest}, parent, name, NULL) &&
+           walk_tree((struct walk){.visit = remove_entry}, parent, name, NULL) &&
            unlinkat(parent, name, AT_REMOVEDIR) == 0;
 }

@@ -26,7 +26,8 @@ bool tree_check_entry(int directory, const char *name, const struct manifest *ma
 bool tree_each(int directory, bool (*visit)(void *context, const char *name), void *context);
 /* Makes it durable.  `count` is the number of its files. */
 bool tree_sync(int directory, uint64_t count);
-/* Removes the directory itself too.  It need not exist. */
+/* Removes the directory itself too.  It need not exist.  The manifest goes last, so that
+ * tree_check still passes after a kill. */
 bool tree_remove(int parent, const char *name);
 
 #endif

@@ -11,6 +11,8 @@
 #define MANIFEST_NAME ".dkv-export"
 /* This link in the directory leads to the folder that has the files and the manifest. */
 #define MANIFEST_FOLDER "..data"
+/* A new file system has this folder, which only root may read.  It is no part of an export. */
+#define MANIFEST_LOST_AND_FOUND "lost+found"
 
 /* Zero it to begin. */
 struct manifest {

@@ -123,6 +123,11 @@ static bool pass_over(struct walk *walk, const char *name)
 
     if (walk->exported.files > 0 && slice_is(key_of(walk), MANIFEST_NAME))
         return true;
+    if (is_folder && slice_is(key_of(walk), MANIFEST_LOST_AND_FOUND) &&
+        !manifest_has(&walk->exported, slice_of(MANIFEST_LOST_AND_FOUND "/"))) {
+        import_mention(walk->reader, slice_of(MANIFEST_LOST_AND_FOUND "/"));
+        return true;
+    }
     /* A folder is no sign of settings, because a failed checkout leaves .git. */
     walk->reader->source.has_content |= !is_folder;
     buf_add_text(&walk->path, is_folder ? "/" : "");

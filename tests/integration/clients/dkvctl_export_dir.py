@@ -206,6 +206,19 @@ def test_a_file_of_the_user_is_never_deleted(node):
     e.expect(NEW)
 
 
+def test_lost_and_found_of_a_new_file_system_is_left_alone(node):
+    e = Exported(node, OLD)
+    found = e.path / "lost+found/#12"
+    found.parent.mkdir(parents=True)
+    found.write_text("found")
+    e.export()
+    e.export(says="Nothing differs")
+    dkvctl.run([node], "diff", "--prune", "--prefix", e.prefix, e.path)
+    e.set_keys({"lost+found/#12": "key"})
+    e.export(code=1, says="lost+found is not from an export")
+    equal(e.files(), {b"a": b"1", b"gone/b": b"2", b"lost+found/#12": b"found"})
+
+
 def test_a_link_to_the_directory_stays(node):
     e = Exported(node, OLD)
     link = e.parent.with_suffix(".link")

@@ -112,6 +112,22 @@ def test_an_empty_directory_of_an_image_is_filled(node):
             equal(e.path.stat().st_mode, before)
 
 
+def test_an_export_in_a_layer_of_an_image_is_refreshed(node):
+    with mounted(tempfile.mkdtemp(dir=WORK), "-t", "tmpfs", "none") as disk:
+        for name in "lower", "upper", "work", "merged":
+            (disk / name).mkdir()
+        Exported(node, OLD, disk / "lower").export()
+        layers = f"userxattr,lowerdir={disk}/lower,upperdir={disk}/upper,workdir={disk}/work"
+        with mounted(disk / "merged", "-t", "overlay", "-o", layers, "none") as merged:
+            e = Exported(node, NEW, merged)
+            e.export("false", code=1, says="as it was before")
+            e.expect(OLD)
+            for pairs in NEW, OLD:
+                e.set_keys(pairs)
+                assert "warning" not in e.export().stderr
+                e.expect(pairs)
+
+
 def acl_for(user_rights):
     """The owner has all rights, this user's id has the given ones, and nobody else has any."""
     entries = (0x01, 7, -1), (0x02, user_rights, os.getuid()), (0x04, 0, -1), (0x10, user_rights, -1), (0x20, 0, -1)
@@ -205,8 +221,36 @@ def second_user_takes_turns_with_root(node):
     os.chown(e.path, 0, 0)
     e.export(through=AS_NOBODY, code=1, says="Permission denied")
     e.path.chmod(0o777)
-    e.export(through=AS_NOBODY, code=1, says="cannot keep the owner")
-    e.expect(NEW)
+    e.export(through=AS_NOBODY)
+    e.expect(OLD)
+
+
+def volume_of_root_takes_the_exports_of_a_user(node):
+    for group, mode in (0, 0o777), (0, 0o1777), (NOBODY, 0o2775), (NOBODY, 0o770):
+        e = Exported(node, OLD)
+        e.path.mkdir()
+        os.chown(e.path, 0, group)
+        e.path.chmod(mode)
+        for pairs in OLD, NEW:
+            e.set_keys(pairs)
+            e.export(through=AS_NOBODY)
+            e.expect(pairs)
+        equal((e.path.stat().st_uid, e.path.stat().st_mode & 0o7777), (0, mode))
+
+
+def export_of_root_is_refreshed_by_a_user(node):
+    e = Exported(node, OLD)
+    e.path.mkdir()
+    e.path.chmod(0o777)
+    e.export(umask=0o002)
+    for pairs in OLD | NEW, NEW:
+        e.set_keys(pairs)
+        e.export(through=AS_NOBODY, says="only its owner may remove")
+        equal((e.files(), (e.path / "a").stat().st_mode & 0o777), (pairs, 0o644))
+    e.export(through=AS_NOBODY, says="Nothing differs")
+    e.set_keys(OLD)
+    e.export()
+    e.expect(OLD)
 
 
 def main():
@@ -215,7 +259,8 @@ def main():
         for test in tests_of(globals()):
             tap.run(test, cluster.leader())
         for test in (second_user_takes_turns_with_root, parent_gives_a_group_that_the_user_lacks,
-                     new_file_beside_files_of_several_groups_is_private):
+                     new_file_beside_files_of_several_groups_is_private, volume_of_root_takes_the_exports_of_a_user,
+                     export_of_root_is_refreshed_by_a_user):
             if Path("/proc/self/uid_map").read_text().split()[2] != "1":
                 tap.run(test, cluster.leader())
             else:
