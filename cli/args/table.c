@@ -34,6 +34,13 @@ const struct command commands[] = {
      .details = "Without VALUE it reads standard input, which must not be empty. Write -- before "
                 "a key or value that begins with a dash. -o raw prints the new revision.",
      .example = "dkvctl put --ttl 30s services/web 192.0.2.7:80"},
+    {.name = "append", .operands = "PREFIX [VALUE]", .run = run_append,
+     .flags = FLAGS(FLAG_PUT_TTL),
+     .summary = "Store a value under a new key, and print that key",
+     .details = "The key is PREFIX and a suffix that sorts after those of all earlier appends. The "
+                "append happens once even if it is retried. Without VALUE it reads standard input, "
+                "which must not be empty. -o json adds the revision.",
+     .example = "dkvctl append events/ 'order 7 paid'"},
     {.name = "add", .operands = "KEY [N]", .run = run_add,
      .flags = FLAGS(FLAG_MIN, FLAG_MAX, FLAG_ADD_TTL),
      .summary = "Add to the number in a key, and print the result",

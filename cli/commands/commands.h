@@ -5,7 +5,7 @@
 #include "cli/ctl/ctl.h"
 
 int run_get(struct ctl *ctl), run_put(struct ctl *ctl), run_del(struct ctl *ctl);
-int run_add(struct ctl *ctl), run_touch(struct ctl *ctl);
+int run_append(struct ctl *ctl), run_add(struct ctl *ctl), run_touch(struct ctl *ctl);
 int run_list(struct ctl *ctl), run_count(struct ctl *ctl), run_export(struct ctl *ctl);
 int run_history(struct ctl *ctl), run_revert(struct ctl *ctl), run_compact(struct ctl *ctl);
 int run_purge(struct ctl *ctl), run_purge_status(struct ctl *ctl);

@@ -25,6 +25,7 @@ static void add_items(struct grid *grid, size_t number, const json_t *items)
 static void print_results(const struct ctl *ctl, const json_t *results)
 {
     static const char *const titles[] = {">STEP", "RESULT", "KEY", "VALUE", NULL};
+    struct buf key = {0};
     struct grid grid;
 
     grid_init(&grid, titles, ctl->output == OUTPUT_RAW);
@@ -32,6 +33,7 @@ static void print_results(const struct ctl *ctl, const json_t *results)
         const json_t *result = json_array_get(results, i),
                      *items = json_object_get(result, "items");
         bool has_more = field_exists(result, "next") || field_exists(result, "next_b64");
+        bool is_append = field_bytes(result, "key", &key);
 
         add_items(&grid, i + 1, items);
         if (json_array_size(items) > 0 && !has_more)
@@ -39,16 +41,19 @@ static void print_results(const struct ctl *ctl, const json_t *results)
         grid_add(&grid, "%zu", i + 1);
         if (field_exists(result, "value"))
             grid_add_text(&grid, "added");
+        else if (is_append)
+            grid_add_text(&grid, "appended");
         else if (field_exists(result, "deleted"))
             grid_add(&grid, "deleted %" PRIu64, field_u64(result, "deleted"));
         else if (field_exists(result, "lease"))
             grid_add(&grid, "lease %s", field_text(result, "lease"));
         else
             grid_add_text(&grid, has_more ? "and more keys" : items != NULL ? "not found" : "done");
-        grid_add_bytes(&grid, slice_of(""));
+        grid_add_bytes(&grid, is_append ? slice_of_buf(&key) : slice_of(""));
         grid_add_bytes(&grid, slice_of(field_text(result, "value")));
     }
     grid_finish(&grid);
+    buf_fini(&key);
 }
 
 static uint64_t count_changed_keys(const json_t *results)

@@ -15,6 +15,7 @@ libdkvcore_a_SOURCES += \
     core/api/native/bounds.h core/api/native/bounds.c \
     core/api/native/certificates.h core/api/native/certificates.c \
     core/api/native/add.c \
+    core/api/native/append.c \
     core/api/native/count.c \
     core/api/native/delete.c \
     core/api/native/health.c \
@@ -42,6 +43,7 @@ libdkvcore_a_SOURCES += \
     core/api/native/touch.h core/api/native/touch.c \
     core/api/native/txn.c \
     core/api/native/txn_body.h core/api/native/txn_body.c \
+    core/api/native/txn_fields.h core/api/native/txn_fields.c \
     core/api/native/watch.c
 libdkvcore_a_SOURCES += \
     core/api/rest/api.h \
@@ -55,7 +57,7 @@ libdkvcore_a_SOURCES += \
     core/api/rest/log.h core/api/rest/log.c \
     core/api/rest/moment.h core/api/rest/moment.c \
     core/api/rest/params.h core/api/rest/params.c \
-    core/api/rest/reply.h core/api/rest/reply.c \
+    core/api/rest/reply.h core/api/rest/reply.c core/api/rest/reply_send.c \
     core/api/rest/router.c \
     core/api/rest/routes.h \
     core/api/rest/write.h core/api/rest/write.c

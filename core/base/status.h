@@ -125,6 +125,8 @@ enum status_reach {
     X(SERVICE_ETOO_MANY_CHANGES, TO_ALL)                                                           \
     X(SERVICE_EKEY_REUSED, TO_NATIVE | TO_HRAFTD)                                                  \
     X(SERVICE_EOUT_OF_BOUNDS, TO_NATIVE)                                                           \
+    X(SERVICE_ENO_SEQUENCE, TO_NATIVE)                                                             \
+    X(SERVICE_EPREFIX_TOO_LONG, TO_NATIVE) /* The keys of an append would be too long. */          \
     X(SERVICE_ENOT_A_NUMBER, TO_NATIVE)                                                            \
                                                                                                    \
     /* A wait or an attempt at a lock ends. */                                                     \

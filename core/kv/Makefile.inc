@@ -1,4 +1,5 @@
 libdkvcore_a_SOURCES += \
+    core/kv/append.h core/kv/append.c \
     core/kv/changes.h core/kv/changes_draft.h core/kv/changes.c \
     core/kv/check.h core/kv/check.c \
     core/kv/command.h core/kv/command.c \
@@ -41,6 +42,7 @@ libdkvcore_a_SOURCES += \
     core/kv/machine/arena.h core/kv/machine/arena.c \
     core/kv/machine/lease_table.h core/kv/machine/lease_table.c \
     core/kv/machine/machine.h core/kv/machine/machine.c \
+    core/kv/machine/machine_append.c \
     core/kv/machine/machine_entry.c \
     core/kv/machine/machine_expiry.c \
     core/kv/machine/machine_lease.c \

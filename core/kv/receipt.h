@@ -2,6 +2,7 @@
  *
  *   "\0i" name     request[16] | u32 outcome | u64 revision | u64 deadline_ms
  *                  | u64 expired_before_ms, with KV_RESULT_HAS_CLOCK
+ *                  | u64 sequence, with KV_RESULT_HAS_SEQUENCE
  *
  * A result with a number has that in place of its revision, which is that of the receipt's record.
  * So the size is the same, and dkvctl 0.10 still verifies a backup that has such a receipt.
@@ -18,7 +19,7 @@ enum {
     KV_RECEIPT_HASH_BYTES = 16,
     KV_RECEIPT_KEY_BYTES = KV_OWN_PREFIX_BYTES + KV_RECEIPT_HASH_BYTES,
     KV_RECEIPT_VALUE_BYTES = KV_RECEIPT_HASH_BYTES + 20,
-    KV_RECEIPT_VALUE_BYTES_MAX = KV_RECEIPT_VALUE_BYTES + 8
+    KV_RECEIPT_VALUE_BYTES_MAX = KV_RECEIPT_VALUE_BYTES + 16
 };
 
 struct kv_receipt {

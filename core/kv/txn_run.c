@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "kv/append.h"
 #include "kv/txn_run_private.h"
 
 /* --- the effects --- */
@@ -275,6 +276,26 @@ static int run_put(struct kv_txn_run *run, const struct kv_txn_op *op)
     return DKV_OK;
 }
 
+static int run_append(struct kv_txn_run *run, const struct kv_txn_op *op)
+{
+    struct kv_txn_op *put = &run->put_of_append;
+    int status;
+
+    if (run->sequence > KV_SEQUENCE_MAX)
+        return run__refuse(run, KV_OUTCOME_NO_SEQUENCE);
+    if (run->append_count == KV_CHANGE_KEYS_MAX)
+        return run__refuse(run, KV_OUTCOME_TOO_MANY);
+    if (run->op_result.key.len == 0)
+        run->op_result.key = kv_append_key(kv_arena_alloc(&run->effects->sums, kv_op_key_len(op)),
+                                           op->range.key, run->sequence, run->append_count);
+    *put = *op;
+    put->kind = KV_TXN_PUT;
+    put->range = (struct kv_range){.key = run->op_result.key};
+    status = run_put(run, put);
+    run->append_count += status == DKV_OK;
+    return status;
+}
+
 static bool add_attaches(const struct kv_txn_run *run, const struct kv_txn_op *op,
                          const struct kv_write *write)
 {
@@ -355,6 +376,8 @@ static int run_op(struct kv_txn_run *run, const struct kv_txn_op *op)
         return run_delete(run, op);
     case KV_TXN_ADD:
         return run_add(run, op);
+    case KV_TXN_APPEND:
+        return run_append(run, op);
     case KV_TXN_GRANT:
         return run_grant(run, op);
     case KV_TXN_REVOKE:
@@ -542,6 +565,10 @@ int kv_txn_run(struct kv_txn_run *run, struct kv_result *result_out)
     if (status == DKV_OK && run->needs_clock && run->source->expired_before_ms != 0) {
         result_out->outcome |= KV_RESULT_HAS_CLOCK;
         result_out->expired_before_ms = run->source->expired_before_ms;
+    }
+    if (status == DKV_OK && run->append_count > 0 && run->sequence != run->revision) {
+        result_out->outcome |= KV_RESULT_HAS_SEQUENCE;
+        result_out->sequence = run->sequence;
     }
     if (status == KV_EREFUSED) {
         dkv_assert(run->refusal >= KV_OUTCOME_REQUIRE);

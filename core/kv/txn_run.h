@@ -45,9 +45,10 @@ struct kv_source {
 struct kv_op_result {
     uint64_t
         count; /* get: records given, or all with KV_GET_COUNT*; delete: keys; put, add: 1 if replaced */
-    int64_t sum;    /* add */
-    bool has_more;  /* get, KV_DELETE_STEP: the range has further keys */
-    bool succeeded; /* inner: its `then` branch runs */
+    int64_t sum;          /* add */
+    struct dkv_slice key; /* append */
+    bool has_more;        /* get, KV_DELETE_STEP: the range has further keys */
+    bool succeeded;       /* inner: its `then` branch runs */
 };
 
 /* Hears of the operations that run, in order: begin(), the records, end().  Those of an inner
@@ -83,7 +84,7 @@ struct kv_effects {
     const struct kv_txn_op *
         *lease_ops; /* grants and revokes in order; a lease has one of each at most */
     size_t lease_op_count;
-    struct kv_arena sums; /* the values that adds write */
+    struct kv_arena sums; /* the values that adds write, and the keys of appends */
 };
 
 void kv_effects_fini(struct kv_effects *effects);
@@ -118,11 +119,12 @@ struct kv_txn_frame {
     size_t next; /* of the conditions, and then of the branch's operations */
 };
 
-/* The caller sets the first nine fields and zeroes the rest. */
+/* The caller sets the fields up to `count`, and zeroes the rest. */
 struct kv_txn_run {
     const struct kv_txn *txn;
     struct kv_source *source;
     uint64_t revision;                    /* that its writes get */
+    uint64_t sequence;                    /* of its appends, whose keys must be free */
     const struct kv_txn_visitor *visitor; /* NULL: gets are skipped */
     struct kv_effects *effects;           /* out */
     struct budget *budget;
@@ -137,8 +139,10 @@ struct kv_txn_run {
     const struct kv_txn_op *op; /* that has begun and not ended; never an inner transaction */
     struct kv_op_result op_result;
     struct kv_txn_pass pass;
-    size_t read_keys, read_bytes; /* against KV_READ_* */
-    size_t old_bytes;             /* of the writes, against KV_CHANGE_BYTES_MAX */
+    size_t read_keys, read_bytes;   /* against KV_READ_* */
+    size_t old_bytes;               /* of the writes, against KV_CHANGE_BYTES_MAX */
+    struct kv_txn_op put_of_append; /* A paused source may still point to it. */
+    uint32_t append_count;
     int64_t last_sum;
     bool has_revoked, is_partial, has_added;
     bool needs_clock; /* It has met an expired key, or has skipped a get that could. */

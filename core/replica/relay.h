@@ -26,10 +26,11 @@ struct relay_result {
     uint64_t revision;
     int64_t number;             /* with KV_RESULT_HAS_NUMBER */
     uint64_t expired_before_ms; /* with KV_RESULT_HAS_CLOCK */
+    uint64_t sequence;          /* with KV_RESULT_HAS_SEQUENCE */
 };
 
-/* A frame consists of records of this size, and may be cut between any two.  A result's number
- * and its clock each precede it in a record of their own, which only members that know them get. */
+/* A frame consists of records of this size, and may be cut between any two.  A result has one
+ * more for each of its fields after `revision`.  A member gets those only for commands that it knows. */
 enum { RELAY_RESULT_BYTES = 24 };
 
 void relay_write_encode(struct buf *to, const struct relay_write *write);

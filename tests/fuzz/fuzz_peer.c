@@ -90,7 +90,8 @@ static void check_result(const struct relay_result *result)
     d = decoder_of(again.data, again.len);
     dkv_assert(relay_result_next(&d, &same) && decoder_left(&d) == 0);
     dkv_assert(same.ticket == result->ticket && same.outcome == result->outcome &&
-               same.revision == result->revision && same.number == result->number);
+               same.revision == result->revision && same.number == result->number &&
+               same.sequence == result->sequence);
     buf_fini(&again);
 }
 

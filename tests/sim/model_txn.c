@@ -182,6 +182,7 @@ static unsigned run_op(struct model_run *run, const struct kv_txn_op *op)
 {
     switch (op->kind) {
     case KV_TXN_GET:
+    case KV_TXN_APPEND: /* Only the clients of the service append. */
         break;
     case KV_TXN_PUT:
         return put(run, op);

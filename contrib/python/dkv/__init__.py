@@ -7,10 +7,10 @@ from ._errors import Closed, ConditionFailed, ConfigError, Error, LeaseLost, Loc
 from ._lease import AsyncLease, Lease
 from ._lock import AsyncLock, Lock
 from ._state import State
-from ._txn import Condition, Operation, Result, TxnResult, add, compare, delete, get, put
+from ._txn import Condition, Operation, Result, TxnResult, add, append, compare, delete, get, put
 from ._watch import AsyncWatch, Watch
 
 __all__ = ["AsyncClient", "AsyncLease", "AsyncLock", "AsyncWatch", "Change", "Client", "Closed", "Condition",
            "ConditionFailed", "ConfigError", "Error", "Event", "Item", "Lease", "LeaseLost", "Lock", "Locked",
-           "Operation", "OutOfBounds", "Result", "State", "TxnResult", "Unavailable", "Watch", "add", "compare",
-           "delete", "get", "put"]
+           "Operation", "OutOfBounds", "Result", "State", "TxnResult", "Unavailable", "Watch", "add", "append",
+           "compare", "delete", "get", "put"]

@@ -59,6 +59,7 @@ class AsyncClient(BaseClient):
     list = _ranges.list
     count = _ranges.count
     put = _calls.put
+    append = _calls.append
     add = _calls.add
     touch = _calls.touch
     delete = _calls.delete

@@ -4,7 +4,7 @@ from __future__ import annotations
 from typing import Any, Iterable
 
 from ._base_client import BaseClient
-from ._data import Item, Seconds, bounds, duration, path_of, to_bytes, whole
+from ._data import Item, Seconds, bounds, duration, path_of, text_of, to_bytes, whole
 from ._errors import Error
 from ._request import Kind, Reply, Request, expires_in_of
 from ._retry import call, find
@@ -48,6 +48,14 @@ async def put(self: BaseClient, key: str, value: str | bytes, *, if_revision: in
     request = Request(Kind.WRITE, "PUT", path_of("/kv/", key), {"lease": lease, "ttl": duration(ttl, "ttl")},
                       to_bytes(value), precondition(if_revision))
     return (await call(self._transport, request, await self._transport.deadline(timeout))).revision()
+
+
+async def append(self: BaseClient, prefix: str, value: str | bytes, *, ttl: Seconds | None = None,
+                 timeout: Seconds | None = None) -> str:
+    """Writes a new key that sorts after all earlier appends to the prefix, and returns that key."""
+    query = {"append": 1, "ttl": duration(ttl, "ttl")}
+    request = Request(Kind.WRITE, "POST", path_of("/kv/", prefix), query, to_bytes(value))
+    return text_of((await call(self._transport, request, await self._transport.deadline(timeout))).json(), "key")
 
 
 async def add(self: BaseClient, key: str, n: int = 1, *, min: int | None = None, max: int | None = None,
@@ -115,7 +123,7 @@ async def txn(self: BaseClient, conditions: Iterable[Condition], then: Iterable[
               otherwise: Iterable[Operation] = (), *, timeout: Seconds | None = None) -> TxnResult:
     """Runs `then` if all conditions hold, and else `otherwise`, in one revision.
 
-    dkv.compare makes conditions, and dkv.put, dkv.add, dkv.get and dkv.delete make operations.
+    dkv.compare makes conditions, and dkv.put, dkv.append, dkv.add, dkv.get and dkv.delete make operations.
     """
     request = request_of([*conditions], [*then], [*otherwise])
     return result_of((await call(self._transport, request, await self._transport.deadline(timeout))).json())

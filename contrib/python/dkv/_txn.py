@@ -7,7 +7,7 @@ import re
 from dataclasses import dataclass
 from typing import Any, Literal, NewType
 
-from ._data import Item, Seconds, bounds, duration, has_next, items_of, to_bytes, whole
+from ._data import Item, Seconds, bounds, duration, has_next, items_of, text_of, to_bytes, whole
 from ._errors import Error
 from ._request import Kind, Request
 
@@ -19,12 +19,13 @@ Operation = NewType("Operation", dict[str, Any])
 class Result:
     """What one operation has read or deleted. With `has_more`, a get has left out further keys.
 
-    `value` is the new number of an add.
+    `value` is the new number of an add, and `key` is the new key of an append.
     """
     items: list[Item]
     has_more: bool
     deleted: int
     value: int | None = None
+    key: str | None = None
 
 
 @dataclass(frozen=True)
@@ -45,7 +46,8 @@ def request_of(conditions: list[Condition], then: list[Operation], otherwise: li
 
 def result_of(answer: dict[str, Any]) -> TxnResult:
     results = None if answer["results"] is None else [
-        Result(items_of(each), has_next(each), each.get("deleted", 0), int(each["value"]) if "value" in each else None)
+        Result(items_of(each), has_next(each), each.get("deleted", 0), int(each["value"]) if "value" in each else None,
+               text_of(each, "key") if "key" in each or "key_b64" in each else None)
         for each in answer["results"]]
     return TxnResult(answer["succeeded"], answer["revision"], results)
 
@@ -81,6 +83,11 @@ def compare(key: str, operator: Literal["=", "!=", "<", ">"] = "=", *, exists: b
 def put(key: str, value: str | bytes, *, lease: str | None = None, ttl: Seconds | None = None) -> Operation:
     """An operation for txn that writes a key. With `lease="keep"`, the key must exist, and keeps its lease."""
     return Operation({"put": encode(key=writable(key), value=value, lease=lease, ttl=duration(ttl, "ttl"))})
+
+
+def append(prefix: str, value: str | bytes, *, ttl: Seconds | None = None) -> Operation:
+    """An operation for txn that writes a new key after all earlier appends to the prefix."""
+    return Operation({"append": encode(prefix=writable(prefix), value=value, ttl=duration(ttl, "ttl"))})
 
 
 def add(key: str, n: int = 1, *, min: int | None = None, max: int | None = None,

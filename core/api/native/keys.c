@@ -272,11 +272,13 @@ static void post_key(struct call *call)
 {
     if (call_query(call, "add").data != NULL)
         route_add(call);
+    else if (call_query(call, "append").data != NULL)
+        route_append(call);
     else if (call_query(call, "touch").data != NULL)
         route_touch(call);
     else
         reply_problem(call, &problem_bad_query,
-                      "POST takes add=N or touch=1; to store a value, use PUT");
+                      "POST takes add=N, append=1 or touch=1; to store a value, use PUT");
 }
 
 void route_key(struct call *call, struct dkv_slice rest)

@@ -116,6 +116,8 @@ static void end_result(void *ctx, const struct kv_txn_op *op, const struct kv_op
     }
     if (op->kind == KV_TXN_DELETE)
         buf_addf(&s->answer, "\"deleted\":%" PRIu64, result->count);
+    if (op->kind == KV_TXN_APPEND)
+        json_bytes_add(&s->answer, "key", result->key);
     if (op->kind == KV_TXN_ADD)
         buf_addf(&s->answer, "\"value\":\"%" PRId64 "\"", result->sum);
     if (op->kind == KV_TXN_PUT && s->granted != 0)
@@ -214,7 +216,7 @@ static void run(struct call *call)
         access_log_set_txn(&call->request->log_entry, &s->txn.txn);
     if (s->txn.consistency == SERVICE_STALE && !kv_txn_is_read_only(&s->txn.txn))
         reply_problem(call, &problem_bad_query,
-                      "consistency=stale is only for transactions without put, add and delete");
+                      "consistency=stale is only for transactions that only get");
     else if (s->body.op_count > (size_t)2 * KV_TXN_LIST_MAX)
         service_defer(&call->op, run_parsed);
     else

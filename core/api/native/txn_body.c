@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api/native/bounds.h"
+#include "api/native/txn_fields.h"
 #include "api/rest/body.h"
 #include "base/mem.h"
 #include "base/slice.h"
@@ -20,171 +21,13 @@ struct op_pair {
     struct kv_condition exists;
 };
 
-static const char *const op_names[] = {"put", "get", "delete", "add", NULL};
+static const char *const op_names[] = {"put", "get", "delete", "add", "append", NULL};
 
 struct reader {
     struct call *call;
     struct txn_body *body;
     struct service_txn *txn;
 };
-
-/* --- keys --- */
-
-static bool read_key(const struct fields *f, struct kv_range *range_out)
-{
-    if (!fields_take_bytes(f, "key", "key_b64", &range_out->key))
-        return false;
-    if (range_out->key.data == NULL)
-        return fields_refuse(f, "key", &problem_bad_body, "it is missing");
-    /* In text a control byte is most likely a mistake, but etcd's clients can make such keys. */
-    if (body_get(f->object, "key_b64") == NULL && slice_find_control(range_out->key) != NULL)
-        return fields_refuse(f, "key", &problem_bad_key,
-                             "it has a control byte (below 0x20, or 0x7f); if that is meant, use "
-                             "key_b64");
-    return true;
-}
-
-static bool has_either(const struct fields *f, const char *name, const char *name_b64)
-{
-    return body_get(f->object, name) != NULL || body_get(f->object, name_b64) != NULL;
-}
-
-static bool read_range(const struct fields *f, struct kv_range *range_out)
-{
-    bool has_key = has_either(f, "key", "key_b64");
-
-    if (!fields_take_bytes(f, "prefix", "prefix_b64", &range_out->key))
-        return false;
-    if (has_key == (range_out->key.data != NULL))
-        return fields_refuse(f, NULL, &problem_bad_body, "give either key or prefix");
-    range_out->kind = has_key ? KV_RANGE_KEY : KV_RANGE_PREFIX;
-    return !has_key || read_key(f, range_out);
-}
-
-static bool read_bound(const struct fields *f, const char *name, const char *name_b64,
-                       bool may_be_empty, struct buf *bound_out)
-{
-    struct dkv_slice bound = {0};
-
-    if (!fields_take_bytes(f, name, name_b64, &bound))
-        return false;
-    if (bound.data != NULL && bound.len == 0 && !may_be_empty)
-        return fields_refuse(f, name, &problem_bad_body, BOUNDS_EMPTY_IN_DELETE);
-    buf_set(bound_out, bound);
-    return true;
-}
-
-/* Reads the key or the prefix of a get or a delete, and the bounds that narrow the prefix. */
-static bool read_keys(const struct fields *f, struct kv_txn_op *op,
-                      struct service_bounds *bounds_out)
-{
-    bool may_be_empty = op->kind == KV_TXN_GET;
-    struct bounds_fault fault;
-
-    if (!has_either(f, "from", "from_b64") && !has_either(f, "to", "to_b64"))
-        return read_range(f, &op->range);
-    if (has_either(f, "key", "key_b64"))
-        return fields_refuse(f, NULL, &problem_bad_body, "from and to do not go with key");
-    op->range = (struct kv_range){.kind = KV_RANGE_BETWEEN, .key = {"", 0}};
-    if (!fields_take_bytes(f, "prefix", "prefix_b64", &op->range.key) ||
-        !read_bound(f, "from", "from_b64", may_be_empty, &bounds_out->from) ||
-        !read_bound(f, "to", "to_b64", may_be_empty, &bounds_out->to))
-        return false;
-    return bounds_check(bounds_out, op->range.key, &fault) ||
-           fields_refuse(f, fault.name, &problem_bad_body, "%s", fault.detail);
-}
-
-/* --- conditions --- */
-
-static const struct target {
-    const char *name;
-    enum kv_target target;
-} targets[] = {{"exists", KV_TARGET_EXISTS},   {"revision", KV_TARGET_REVISION},
-               {"created", KV_TARGET_CREATED}, {"value", KV_TARGET_VALUE},
-               {"value_b64", KV_TARGET_VALUE}, {"lease", KV_TARGET_LEASE}};
-
-/* NULL unless there is exactly one. */
-static const struct target *find_target(const json_t *object)
-{
-    const struct target *found = NULL;
-
-    for (size_t i = 0; i < sizeof(targets) / sizeof(targets[0]); i++) {
-        if (body_get(object, targets[i].name) == NULL)
-            continue;
-        if (found != NULL)
-            return NULL;
-        found = &targets[i];
-    }
-    return found;
-}
-
-/* A string compares bytes, and a number compares numbers. */
-static bool read_value(const struct fields *f, struct kv_condition *condition)
-{
-    const json_t *value = body_get(f->object, "value");
-    int64_t number = 0;
-
-    if (!json_is_number(value))
-        return fields_take_bytes(f, "value", "value_b64", &condition->value);
-    if (!fields_take_integer(f, "value", &number))
-        return false;
-    condition->target = KV_TARGET_NUMBER;
-    condition->number = (uint64_t)number;
-    return true;
-}
-
-static bool read_operand(const struct fields *f, const char *name, struct kv_condition *condition)
-{
-    bool exists = false;
-
-    if (condition->target == KV_TARGET_VALUE)
-        return read_value(f, condition);
-    if (condition->target == KV_TARGET_LEASE)
-        return slice_is(body_text(body_get(f->object, name)), "0000000000000000") ||
-               fields_take_lease(f, name, &condition->number);
-    if (condition->target != KV_TARGET_EXISTS)
-        return fields_take_number(f, name, &condition->number);
-    if (!fields_take_bool(f, name, &exists))
-        return false;
-    condition->number = exists;
-    return true;
-}
-
-static bool read_relation(const struct fields *f, struct kv_condition *condition)
-{
-    static const char *const signs[] = {
-        [KV_EQUAL] = "=", [KV_NOT_EQUAL] = "!=", [KV_LESS] = "<", [KV_GREATER] = ">"};
-    bool has_order = condition->target != KV_TARGET_EXISTS && condition->target != KV_TARGET_LEASE;
-    unsigned last = has_order ? KV_GREATER : KV_NOT_EQUAL;
-    struct dkv_slice sign = {"=", 1};
-
-    if (!fields_take_text(f, "is", &sign))
-        return false;
-    for (unsigned i = 0; i <= last; i++) {
-        condition->relation = (enum kv_relation)i;
-        if (slice_is(sign, signs[i]))
-            return true;
-    }
-    return fields_refuse(f, "is", &problem_bad_body, "%s",
-                         has_order ? "write =, !=, < or >"
-                                   : "with exists and lease, write = or !=");
-}
-
-static bool read_condition(const struct fields *f, struct kv_condition *condition)
-{
-    static const char *const names[] = {"key",   "key_b64",   "exists", "revision", "created",
-                                        "value", "value_b64", "lease",  "is",       NULL};
-    const struct target *target;
-
-    if (!fields_check(f, names) || !read_key(f, &condition->range))
-        return false;
-    target = find_target(f->object);
-    if (target == NULL)
-        return fields_refuse(f, NULL, &problem_bad_body,
-                             "give exactly one of exists, revision, created, value and lease");
-    condition->target = target->target;
-    return read_operand(f, target->name, condition) && read_relation(f, condition);
-}
 
 /* --- operations --- */
 
@@ -225,7 +68,7 @@ static bool read_put(const struct reader *r, const struct fields *f, struct kv_t
     uint64_t ttl_ms = 0;
 
     op->kind = KV_TXN_PUT;
-    if (!fields_check(f, names) || !read_key(f, &op->range) ||
+    if (!fields_check(f, names) || !txn_fields_read_key(f, &op->range) ||
         !fields_take_bytes(f, "value", "value_b64", &op->value) ||
         (!keeps_lease && !fields_take_lease(f, "lease", &op->lease)) ||
         !fields_take_ttl(f, "ttl", &ttl_ms))
@@ -242,6 +85,26 @@ static bool read_put(const struct reader *r, const struct fields *f, struct kv_t
     return true;
 }
 
+static bool read_append(const struct reader *r, const struct fields *f, struct kv_txn_op *op)
+{
+    static const char *const names[] = {"prefix", "prefix_b64", "value", "value_b64", "ttl", NULL};
+    uint64_t ttl_ms = 0;
+
+    *op = (struct kv_txn_op){.kind = KV_TXN_APPEND, .range.kind = KV_RANGE_PREFIX};
+    if (!fields_check(f, names) ||
+        !txn_fields_read_name(f, "prefix", "prefix_b64", &op->range.key) ||
+        !fields_take_bytes(f, "value", "value_b64", &op->value) ||
+        !fields_take_ttl(f, "ttl", &ttl_ms))
+        return false;
+    if (op->range.key.len == 0)
+        return fields_refuse(f, "prefix", &problem_bad_key, "it is empty");
+    if (op->value.data == NULL)
+        return fields_refuse(f, "value", &problem_bad_body, "it is missing; \"\" is an empty one");
+    if (ttl_ms != 0)
+        add_grant(r, op, ttl_ms);
+    return true;
+}
+
 static bool read_add(const struct reader *r, const struct fields *f, struct kv_txn_op *op)
 {
     static const char *const names[] = {"key", "key_b64", "by", "min", "max", "ttl", NULL};
@@ -250,7 +113,7 @@ static bool read_add(const struct reader *r, const struct fields *f, struct kv_t
 
     op->kind = KV_TXN_ADD;
     *addition = kv_addition_unbounded(0);
-    if (!fields_check(f, names) || !read_key(f, &op->range) ||
+    if (!fields_check(f, names) || !txn_fields_read_key(f, &op->range) ||
         !fields_take_integer(f, "by", &addition->by) ||
         !fields_take_integer(f, "min", &addition->min) ||
         !fields_take_integer(f, "max", &addition->max) || !fields_take_ttl(f, "ttl", &ttl_ms))
@@ -288,7 +151,7 @@ static bool read_get(const struct reader *r, const struct fields *f, struct kv_t
 
     op->kind = KV_TXN_GET;
     op->limit = TXN_PAGE_ITEMS;
-    if (!fields_check(f, names) || !read_keys(f, op, bounds) ||
+    if (!fields_check(f, names) || !txn_fields_read_keys(f, op, bounds) ||
         !fields_take_number(f, "limit", &op->limit))
         return false;
     narrow(&op->range, bounds);
@@ -305,7 +168,7 @@ static bool read_delete(const struct reader *r, const struct fields *f, struct k
     bool is_all = false, is_empty;
 
     op->kind = KV_TXN_DELETE;
-    if (!fields_check(f, names) || !read_keys(f, op, bounds) ||
+    if (!fields_check(f, names) || !txn_fields_read_keys(f, op, bounds) ||
         !fields_take_bool(f, "all", &is_all))
         return false;
     is_empty = op->range.kind != KV_RANGE_KEY && op->range.key.len == 0;
@@ -342,10 +205,12 @@ static bool read_op(const struct reader *r, const struct fields *f, struct kv_tx
     inner.member = name_of_op(f->object);
     if (inner.member == NULL)
         return fields_refuse(f, NULL, &problem_bad_body,
-                             "give exactly one of put, get, delete and add");
+                             "give exactly one of put, get, delete, add and append");
     inner.object = json_object_get(f->object, inner.member);
     if (strcmp(inner.member, "put") == 0)
         return read_put(r, &inner, op);
+    if (strcmp(inner.member, "append") == 0)
+        return read_append(r, &inner, op);
     if (strcmp(inner.member, "add") == 0)
         return read_add(r, &inner, op);
     return strcmp(inner.member, "get") == 0 ? read_get(r, &inner, op) : read_delete(r, &inner, op);
@@ -387,7 +252,7 @@ static bool read_lists(const struct reader *r)
     for (size_t i = 0; i < body->condition_count; i++) {
         const struct fields member = member_at(body, r->call, "if", i);
 
-        if (!read_condition(&member, &body->conditions[i]))
+        if (!txn_fields_read_condition(&member, &body->conditions[i]))
             return false;
     }
     for (size_t i = 0; i < body->op_count; i++) {
@@ -486,6 +351,9 @@ static const char *place_of_op(const struct txn_body *body, size_t i, const char
     struct fields member = op_at(body, NULL, i);
 
     member.member = name_of_op(member.object);
+    /* The ttl of an append puts it into a pair, which has no range. */
+    if (field == NULL && strcmp(member.member, "append") == 0)
+        field = "prefix";
     return fields_place(&member, field != NULL ? field : field_of_range(&body->ops[i].range), text);
 }
 

@@ -88,13 +88,18 @@ static struct dkv_slice after(struct dkv_slice text, size_t len)
     return (struct dkv_slice){(const char *)text.data + len, text.len - len};
 }
 
+static bool is_post_with(const struct http_request *request, const char *name)
+{
+    struct dkv_slice value;
+
+    return request->method == HTTP_POST && http_query_find(request->query, name, &value);
+}
+
 /* An add and a touch may show the value that they write or renew. */
 static bool posts_and_reads(const struct http_request *request)
 {
-    struct dkv_slice amount;
-
-    return request->method == HTTP_POST &&
-           (http_query_find(request->query, "add", &amount) || has_switch(request->query, "get"));
+    return is_post_with(request, "add") ||
+           (request->method == HTTP_POST && has_switch(request->query, "get"));
 }
 
 static void add_keys(struct http_request *request, const struct route *route)
@@ -105,7 +110,10 @@ static void add_keys(struct http_request *request, const struct route *route)
 
     if ((route->writes >> request->method & 1) != 0)
         use = ACCESS_USE_WRITE;
-    if (route->keys == KEYS_IN_PATH) {
+    if (route->keys == KEYS_IN_PATH && is_post_with(request, "append")) {
+        add_encoded(request, use, (struct kv_range){.kind = KV_RANGE_PREFIX, .key = rest},
+                    http_decode);
+    } else if (route->keys == KEYS_IN_PATH) {
         if (posts_and_reads(request))
             add_encoded(request, ACCESS_USE_READ, (struct kv_range){.key = rest}, http_decode);
         add_encoded(request, use, (struct kv_range){.key = rest}, http_decode);

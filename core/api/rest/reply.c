@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "base/assert.h"
 #include "base/redact.h"
+#include "kv/append.h"
 #include "service/read/revisions.h"
 #include "service/txn/txn.h"
 
@@ -93,6 +94,8 @@ static const struct problem problem_out_of_bounds = {409, "out_of_bounds",
                                                      "The sum is out of bounds", OUTCOME_NONE};
 static const struct problem problem_not_a_number = {409, "not_a_number",
                                                     "The value is not a number", OUTCOME_NONE};
+static const struct problem problem_prefix_exhausted = {
+    409, "prefix_exhausted", "The prefix has no later key", OUTCOME_NONE};
 static const struct problem problem_compacted = {410, "compacted", "The revision is too old",
                                                  OUTCOME_NONE};
 const struct problem problem_too_large = {413, "body_too_large", "The body is too large",
@@ -115,21 +118,6 @@ const struct problem problem_partly_deleted = {503, "partly_deleted", "Not all k
 enum { RETRY_AFTER_S = 1 };
 
 static const char problem_type[] = "application/problem+json";
-
-void reply_with(struct call *call, unsigned status, struct http_reply_fields *fields,
-                const void *body, size_t len)
-{
-    char lines[CALL_LINES_SIZE];
-
-    fields->extra = call_header_lines(call, fields->extra, lines);
-    if (call->end_stream != NULL)
-        call->end_stream(call, body, len);
-    else
-        http_reply(call->request, (int)status, fields, body, len);
-    fields->extra = NULL;
-    call->request = NULL;
-    call_free(call);
-}
 
 static json_t *problem_json(unsigned status, const char *code, const char *title,
                             const char *detail, enum reply_outcome outcome, uint64_t request_id)
@@ -380,6 +368,14 @@ static void reply_key_too_long(struct call *call)
                   service_key_max(call->op.service));
 }
 
+static void reply_prefix_too_long(struct call *call)
+{
+    reply_problem(call, &problem_bad_key,
+                  "the prefix and the %d bytes that an append adds are longer than "
+                  "cluster.key_max, %u bytes",
+                  KV_APPEND_SUFFIX_BYTES, service_key_max(call->op.service));
+}
+
 static void reply_value_too_long(struct call *call)
 {
     reply_problem(call, &problem_too_long, "it is longer than cluster.value_max, %u bytes",
@@ -464,6 +460,10 @@ static const struct reply_row rows[] = {
      .detail = "a lease takes at most 10000 keys and 32 MiB; take another lease"},
     {SERVICE_EOUT_OF_BOUNDS, &problem_out_of_bounds,
      .detail = "the sum would be below min, above max or beyond 64 bits; nothing was changed"},
+    {SERVICE_EPREFIX_TOO_LONG, .reply = reply_prefix_too_long},
+    {SERVICE_ENO_SEQUENCE, &problem_prefix_exhausted,
+     .detail = "no key of an append would sort after one that a put has made, whose name goes on "
+               "with z-9 after the prefix; delete that key, or use another prefix"},
     {SERVICE_ENOT_A_NUMBER, &problem_not_a_number,
      .detail = "the key's value is not a whole number of 64 bits, such as 42 or -7"},
     {SERVICE_EANSWER_TOO_LARGE, &problem_answer_too_large,
@@ -530,29 +530,6 @@ void reply_status(struct call *call, int status)
     else
         reply_problem(call, is_write ? &problem_storage_write : &problem_storage,
                       "status %d; see the node's log", status);
-}
-
-void reply_empty(struct call *call, unsigned status, uint64_t revision)
-{
-    struct http_reply_fields fields = {.etag = revision, .has_etag = revision != 0};
-
-    reply_with(call, status, &fields, NULL, 0);
-}
-
-void reply_value(struct call *call, uint64_t revision, struct dkv_slice value)
-{
-    struct http_reply_fields fields = {
-        .content_type = "application/octet-stream", .etag = revision, .has_etag = true};
-
-    reply_with(call, 200, &fields, value.data, value.len);
-}
-
-void reply_text(struct call *call, unsigned status, const char *content_type, const void *text,
-                size_t len)
-{
-    struct http_reply_fields fields = {.content_type = content_type};
-
-    reply_with(call, status, &fields, text, len);
 }
 
 void reply_json_with(struct call *call, unsigned status, json_t *json)

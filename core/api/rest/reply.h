@@ -66,6 +66,9 @@ void reply_empty(struct call *call, unsigned status, uint64_t revision); /* 0 = 
 void reply_value(struct call *call, uint64_t revision, struct dkv_slice value);
 void reply_text(struct call *call, unsigned status, const char *content_type, const void *text,
                 size_t len);
+/* 201 with a body in JSON.  `location` is an encoded path. */
+void reply_created(struct call *call, struct dkv_slice location, uint64_t revision,
+                   const struct buf *body);
 void reply_json(struct call *call, json_t *json); /* takes the reference */
 void reply_json_with(struct call *call, unsigned status, json_t *json);
 

@@ -63,6 +63,8 @@ static void route_keys(struct call *call, struct dkv_slice rest)
 {
     if (call->request->method == HTTP_DELETE)
         route_delete_prefix(call);
+    else if (call->request->method == HTTP_POST && call_query(call, "append").data != NULL)
+        reply_problem(call, &problem_bad_key, "the prefix is empty; write /kv/PREFIX?append=1");
     else
         route_list(call, rest);
 }

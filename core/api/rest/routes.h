@@ -54,6 +54,7 @@ struct service_key_write;
 /* Adds the conditions of the call's headers to the write, runs it, and answers. */
 void route_key_write(struct call *call, struct service_key_write *write);
 /* POST /kv/{key}?add=, once the key is taken. */
+void route_append(struct call *call); /* POST /kv/PREFIX?append=1 */
 void route_add(struct call *call);
 /* Answers an add that has its sum, or was out of bounds. */
 void route_add_reply(struct call *call);

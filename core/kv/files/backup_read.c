@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/minmax.h"
 #include "base/slice.h"
+#include "kv/append.h"
 #include "kv/files/backup_format.h"
 #include "kv/downtime.h"
 #include "kv/lease.h"
@@ -176,7 +177,10 @@ static bool take_own_record(struct kv_backup_reader *r, struct dkv_slice key,
     struct kv_attachment attachment;
     struct kv_receipt receipt;
     struct kv_lease lease;
+    uint64_t mark;
 
+    if (kv_mark_decode(key, value, &mark) == DKV_OK)
+        return true;
     if (kv_key_is_tokens(key)) {
         bool is_first = !r->info.has_tokens;
 

@@ -301,6 +301,7 @@ static int report_doubts(const struct pass *p, const struct kv_losses *losses,
         .leases = &p->leases,
         .is_clock_estimated = !has_state || lacks_entries(p),
         .are_revisions_estimated = !has_state && p->kept.base != 0,
+        .base = p->kept.base,
         .value_bytes_max = has_small_values ? 1u << 20 : KV_VALUE_BYTES_MAX};
 
     return kv_doubts_report(&start, log, p->report);

@@ -13,6 +13,7 @@ struct kv_doubts_start {
     const struct kv_losses *losses;
     const struct kv_lease_table *leases; /* that are kept */
     bool is_clock_estimated, are_revisions_estimated;
+    uint64_t base;            /* as in kv_state */
     uint32_t value_bytes_max; /* No lost value was longer. */
 };
 

@@ -328,6 +328,7 @@ void machine__note_created(struct kv_machine *m, struct overlay_item *item)
 {
     if (!item->existed && !item->changed)
         ARRAY_PUSH(&m->overlay.created, item);
+    machine__move_tails(m, item->key);
     if (is_in_gap(&m->gap, item->key))
         machine__forget_gap(m);
 }
@@ -344,6 +345,12 @@ void machine__seek(struct kv_source *source, const struct kv_range *range)
     m->scan->known = (struct known_range){.range = range, .piece_keys = PIECE_KEYS_MIN};
     if (is_in_gap(&m->gap, range->key))
         m->scan->known.last = (struct dkv_slice){m->gap.last.data, m->gap.last.len};
+}
+
+void machine__seek_first(struct kv_machine *m, const struct kv_range *range)
+{
+    machine__seek(&m->source, range);
+    m->scan->known.piece_keys = 1;
 }
 
 int machine__next(struct kv_source *source, const struct kv_source_read *read,

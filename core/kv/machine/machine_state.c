@@ -278,6 +278,7 @@ int kv_machine_load(struct kv_machine *machine, struct kv_load *load)
                              "ask storage for its index: %s", status_text(status));
     m->is_begun = false;
     machine__forget_gap(m);
+    machine__forget_appends(m);
     overlay_reset(&m->overlay);
     kv_deadlines_fini(&m->next_deadlines);
     m->load = (struct machine_load){.request = load, .state = {.index = applied.index}};

@@ -282,7 +282,9 @@ static int run(struct kv_machine *m, struct overlay_item *receipt, struct kv_res
     int status = DKV_OK;
 
     if (progress->phase == MACHINE_TXN_EVALUATE) {
-        status = kv_txn_run(&progress->run, result);
+        status = machine__choose_sequence(m, &progress->run.sequence);
+        if (status == DKV_OK)
+            status = kv_txn_run(&progress->run, result);
         if (status != DKV_OK)
             return status;
         progress->phase = MACHINE_TXN_PLAN;
@@ -298,6 +300,8 @@ static int run(struct kv_machine *m, struct overlay_item *receipt, struct kv_res
         (kv_result_outcome(result) == KV_OUTCOME_SUCCEEDED &&
          m->effects.write_count >= GAP_KEYS_MIN))
         note_step(m);
+    if (kv_result_outcome(result) < KV_OUTCOME_REQUIRE && progress->run.append_count > 0)
+        machine__write_marks(m, progress->run.sequence);
     if (receipt != NULL && is_final(result_out))
         write_receipt(m, receipt, *result_out);
     return DKV_OK;
@@ -320,6 +324,7 @@ int machine__carry_out_txn(struct kv_machine *m, struct dkv_slice payload,
                                                             .effects = &m->effects,
                                                             .budget = &m->budget,
                                                             .decompressor = &m->compared}};
+        machine__begin_appends(m);
         /* Entries of version 4 must replay to the records that their snapshots have. */
         m->progress.run.marks_lock =
             m->writer.kind != KV_WRITER_UNKNOWN && kv_txn_takes_lock(m->txn);

@@ -24,7 +24,7 @@ struct service_key_txn {
 static bool needs_txn(const struct service_key_write *write)
 {
     return write->idempotency_key.len > 0 || write->lease != 0 || write->ttl_ms != 0 ||
-           write->keeps_lease || write->addition != NULL;
+           write->keeps_lease || write->addition != NULL || write->is_append;
 }
 
 static struct version_8_add *new_version_8_add(const struct kv_txn_block *block)
@@ -68,6 +68,8 @@ void service_write_key(struct service_op *op, const struct service_key_write *wr
     kv_txn_from_command(&write->command, t->lease, write->ttl_ms, &t->plain);
     if (write->addition != NULL)
         kv_plain_txn_make_add(&t->plain, *write->addition);
+    if (write->is_append)
+        kv_plain_txn_make_append(&t->plain);
     if (write->keeps_lease)
         kv_plain_txn_keep_lease(&t->plain);
     if (write->addition != NULL && write->ttl_ms != 0) {

@@ -15,6 +15,7 @@ struct service_key_write {
     bool keeps_lease; /* An absent key then gives KV_OUTCOME_REQUIRE. */
     /* Unless it is NULL, a put without a value is this add.  A key on a lease then keeps it. */
     const struct kv_addition *addition;
+    bool is_append; /* The put has no condition, and its key is the prefix of the new one. */
     struct dkv_slice idempotency_key; /* as in service_txn */
 };
 
@@ -22,7 +23,7 @@ struct service_key_write {
 struct service_key_txn;
 
 /* Ends as service_write or service_txn does; with DKV_OK, service_write_result has the result.  The
- * right to write the key has been checked, except for an add.  The slices of `write` are borrowed
+ * right to write the key has been checked, except for an add or an append.  The slices of `write` are borrowed
  * until release().  `*txn` starts as NULL, and the front end frees it in release(). */
 void service_write_key(struct service_op *op, const struct service_key_write *write,
                        struct service_key_txn **txn, service_done_fn *done);

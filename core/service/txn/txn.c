@@ -39,6 +39,8 @@ static int status_of(const struct kv_result *result)
         return SERVICE_EKEY_REUSED;
     case KV_OUTCOME_OUT_OF_BOUNDS:
         return SERVICE_EOUT_OF_BOUNDS;
+    case KV_OUTCOME_NO_SEQUENCE:
+        return SERVICE_ENO_SEQUENCE;
     case KV_OUTCOME_NOT_A_NUMBER:
         return SERVICE_ENOT_A_NUMBER;
     default:

@@ -256,6 +256,7 @@ void txn__evaluate(struct service_txn *t, uint64_t revision, service_done_fn *do
                                  .effects = &r->effects,
                                  .budget = &r->budget,
                                  .count = txn_source_count};
+    r->run.sequence = t->is_dry_run ? r->run.revision : kv_result_sequence(&t->result);
     advance(r);
 }
 

@@ -38,7 +38,7 @@ static int is_later_write(void *ctx, const struct kv_txn_op *op)
 
     search->comparisons++;
     search->is_after_get |= op == search->get;
-    return search->is_after_get && kv_op_has(op, KV_WRITES_KEYS) &&
+    return search->is_after_get && kv_op_has(op, KV_WRITES_KEYS) && op->kind != KV_TXN_APPEND &&
            overlap(&op->range, &search->get->range);
 }
 

@@ -35,7 +35,8 @@ BUNDLES = ["bundle add n2=127.0.0.1", "bundle move n2=127.0.0.2", "bundle replac
            "bundle rotate-token", "bundle rotate-archive-key", "bundle sync a.env", "bundle revoke n2",
            "bundle client app", "bundle rotate-ca"]
 # These read, or change one key or lease.
-OTHERS = ["get k", "put k v", "add n", "touch k", "list", "count", "diff a.env", "run b/ -- true", "history k",
+OTHERS = ["get k", "put k v", "add n", "append e/ v",
+          "touch k", "list", "count", "diff a.env", "run b/ -- true", "history k",
           "purge status",
           "watch k", "lease grant 1h", "lease renew {lease}", "lease show {lease}", "lease list",
           "lock k -- true", "export", "status", "health", "certificates", "members list", "leader", "writers",

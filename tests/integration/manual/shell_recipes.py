@@ -112,8 +112,12 @@ def test_counters_sessions_and_ranges() -> None:
     shell(recipe("sessions"))
     equal(keys("sessions/"), {"sessions/abc": '{"cart":[42]}'})
     shell(recipe("sessions", "keep sessions/abc", "keep sessions/gone"), 3)
-    shell("dkvctl put events/2027-01-31 a && dkvctl put events/2027-02-01 b")
-    equal(shell(recipe("ranges")).stdout.split(), ["events/2027-02-01", "events/2027-01-31", "events/2027-01-31", "2"])
+    names = ["reports/2027-02-01", "reports/2027-01-31", "reports/2026-12-31"]
+    shell(" && ".join(f"dkvctl put {name} x" for name in names))
+    equal(shell(recipe("ranges")).stdout.split(), [*names, names[1], "2"])
+    equal(sorted(keys("reports/"), reverse=True), names[:2])
+    shell(recipe("events") * 2)
+    equal(list(keys("events/").values()), ["order 7 paid"])
 
 
 def test_a_failed_export_leaves_the_old_files():

@@ -17,7 +17,7 @@ from lone_node import DATA, SHORT_LOG, checks, copies, dkvd, log_base, log_of, o
 from nodes import BUILDDIR, PATIENCE_S, WORK, Cluster, Node, Tap, equal, is_sanitized, tests_of, wait_for
 
 SEEDS = range(1, 11 if os.environ.get("TEST_FULL") else 2)
-QUICK_TESTS = ("depends|random|missing_file|newer_than|without_its_branch|survivor|first_segment|quarantine|"
+QUICK_TESTS = ("appends|depends|random|missing_file|newer_than|without_its_branch|survivor|first_segment|quarantine|"
                "another_term|tokens_that|needless|be_opened")
 NO_COMMITS = '[storage "lmdb"]\ncommit_interval = 1h\n'
 KEYS = [f"app/{i:03}" for i in range(300)]
@@ -102,6 +102,22 @@ def lose_and_recover(node: Node, corrupt) -> tuple[str, set[str]]:
     changed = {key for key in told.keys() | found.keys() if told.get(key) != found.get(key)}
     equal(sorted(key for key in changed if not is_reported(key, report)), [], report)
     return report, changed
+
+
+def test_appends_keep_their_keys_unless_they_are_named() -> None:
+    def append(conditions=()) -> str:
+        return txn(node, conditions, [{"append": {"prefix": "log/", "value": "x"}}]).json()["results"][0]["key"]
+
+    with filled() as node:
+        keys = [append()]
+        begin_tail(node)
+        keys.append(append())
+        guarded = append(exists(LOST))
+        report, _ = lose_and_recover(node, lambda: zero_pages(node, lambda page: has(page, MARK)))
+        equal(named(report), {guarded}, report)
+        keys.append(append())
+        equal([key for key in content(node) if key.startswith("log/")], keys)
+        assert keys[-1] > guarded
 
 
 def test_each_write_that_depends_on_a_lost_key_is_named() -> None:

@@ -217,6 +217,12 @@ def test_counters_sessions_and_ranges(api):
     for _ in range(2):
         api.ask(409, "POST", "/kv/n?add=9&max=5", None, {"Idempotency-Key": "refused"})
     api.ask(412, "POST", "/kv/n?add=1", None, {"If-Match": '"1"'})
+    for _ in range(2):
+        api.ask(201, "POST", "/kv/log?append=1&ttl=1h", b"x", {"Idempotency-Key": "append"})
+    api.ask(200, "POST", "/txn", {"then": [{"append": {"prefix": "log", "value": "x", "ttl": "1h"}},
+                                           {"append": {"prefix_b64": "/w==", "value_b64": "/w=="}},
+                                           {"delete": {"prefix": "log", "to": "log0"}}]})
+    api.ask(200, "DELETE", "/kv/?from=log&to=loh")
     api.ask(204, "POST", "/kv/n?touch=1")
     api.ask(200, "POST", "/kv/n?touch=1&get=1&ttl=2h")
     assert "remaining_ms" in api.ask(200, "GET", "/kv/?prefix=n&ttls=1").json()["items"][0]

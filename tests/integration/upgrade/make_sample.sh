@@ -80,6 +80,9 @@ write_version_8() {
 # write_version_9 PREFIX
 write_version_9() {
     [ "$minor" -ge 12 ] || return 0
+    # The first key makes the append leave a mark, and a receipt with a sequence number.
+    must 2 PUT "/kv/$1/log/z-5000000000000000-0000" -d imported
+    must 2 POST "/kv/$1/log/?append=1" -H "Idempotency-Key: $1-append" -d appended
     must 2 PUT "/kv/$1/window" -d 0
     must 2 POST "/kv/$1/window?add=1&ttl=36500d"
     # A user gets the expiry of the admin who adds it.

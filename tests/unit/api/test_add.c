@@ -98,7 +98,7 @@ static void an_add_keeps_its_ttl_during_an_upgrade(void **state)
 static const struct {
     const char *request, *body, *code, *detail;
 } mistakes[] = {
-    {"POST /kv/n", "1", "bad_query", "add=N or touch=1"},
+    {"POST /kv/n", "1", "bad_query", "add=N, append=1 or touch=1"},
     {"POST /kv/n?add=", NULL, "bad_query", "add: "},
     {"POST /kv/n?add=9223372036854775808", NULL, "bad_query", "add: "},
     {"POST /kv/n?add=1&min=x", NULL, "bad_query", "min: "},

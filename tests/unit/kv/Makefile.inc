@@ -68,6 +68,11 @@ tests_unit_kv_test_downtime_SOURCES = tests/unit/kv/test_downtime.c tests/unit/k
 tests_unit_kv_test_downtime_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_unit_kv_test_downtime_LDADD = $(UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/kv/test_append
+tests_unit_kv_test_append_SOURCES = tests/unit/kv/test_append.c tests/unit/kv/txn_rig.h $(kv_rig)
+tests_unit_kv_test_append_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_kv_test_append_LDADD = $(UNIT_LIBS)
+
 check_PROGRAMS += tests/unit/kv/test_add
 tests_unit_kv_test_add_SOURCES = tests/unit/kv/test_add.c tests/unit/kv/txn_rig.h $(kv_rig)
 tests_unit_kv_test_add_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
