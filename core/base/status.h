@@ -128,6 +128,8 @@ enum status_reach {
     X(SERVICE_ENO_SEQUENCE, TO_NATIVE)                                                             \
     X(SERVICE_EPREFIX_TOO_LONG, TO_NATIVE) /* The keys of an append would be too long. */          \
     X(SERVICE_ENOT_A_NUMBER, TO_NATIVE)                                                            \
+    X(SERVICE_ELOCK_HELD, TO_ALL)               /* A put would take a lock off its lease. */       \
+    X(SERVICE_ENAME_TAKEN, TO_NATIVE | TO_ETCD) /* The other API has a lock of that name. */       \
                                                                                                    \
     /* A wait or an attempt at a lock ends. */                                                     \
     X(SERVICE_ETOO_MANY_WAITING, TO_NATIVE) /* There is no room for another waiter. */             \

@@ -18,7 +18,7 @@ libdkvcore_a_SOURCES += \
     core/kv/timer.h core/kv/timer.c \
     core/kv/txn.h core/kv/txn.c \
     core/kv/txn_codec.c \
-    core/kv/txn_pass.c core/kv/txn_run_private.h \
+    core/kv/txn_locks.c core/kv/txn_pass.c core/kv/txn_run_private.h \
     core/kv/txn_run.h core/kv/txn_run.c core/kv/txn_effects.c
 libdkvcore_a_SOURCES += \
     core/kv/files/backup.h \

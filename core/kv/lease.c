@@ -1,12 +1,8 @@
 #include "kv/lease.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/minmax.h"
-#include "base/slice.h"
 
 /* The last two flags need version 9, and come only with the first. */
 enum { ENDS_WHEN_EMPTY = 1, ON_TTL_CLOCK = 2, ON_LEASE_CLOCK = 4 };
@@ -167,15 +163,27 @@ uint64_t kv_lease_left_ms(struct kv_lease lease, uint64_t clock_ms, struct kv_re
     return max_u64(lease.deadline_ms, max_u64(known_end_ms, lost_end_ms)) - clock_ms;
 }
 
-/* etcd's lease ids are signed. */
+static bool strip_byte(struct dkv_slice *text, char byte)
+{
+    return text->len > 0 && ((const char *)text->data)[--text->len] == byte;
+}
+
+/* etcd's lease ids are signed.  Each key on a lease comes here, and most differ in the last byte. */
 bool kv_lock_strip_lease(struct dkv_slice *key, uint64_t lease)
 {
     bool is_negative = lease > INT64_MAX;
-    char suffix[sizeof("/-ffffffffffffffff")];
+    uint64_t digits = is_negative ? UINT64_MAX - lease + 1 : lease;
+    struct dkv_slice name = *key;
 
-    (void)snprintf(suffix, sizeof(suffix), "/%s%" PRIx64, is_negative ? "-" : "",
-                   is_negative ? UINT64_MAX - lease + 1 : lease);
-    return slice_strip_suffix(key, suffix);
+    do {
+        if (!strip_byte(&name, "0123456789abcdef"[digits % 16]))
+            return false;
+        digits /= 16;
+    } while (digits != 0);
+    if ((is_negative && !strip_byte(&name, '-')) || !strip_byte(&name, '/'))
+        return false;
+    *key = name;
+    return true;
 }
 
 enum kv_lock_verdict kv_lock_verdict(struct dkv_slice key, const struct kv_record *record,

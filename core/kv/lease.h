@@ -112,8 +112,17 @@ static const struct kv_record KV_QUEUE_RECORD = {.changes = 1, .create_revision 
 /* The statuses are those of kv_lease_decode. */
 int kv_queue_decode(struct dkv_slice key, struct dkv_slice value, struct kv_queued *queued_out);
 
-/* Removes the end of a key NAME/LEASE, which is how etcd's clients name a lock. */
+/* Removes the end of a key NAME/LEASE.  On that lease it is a candidate for the lock NAME, which is
+ * how etcd's clients hold or await one. */
 bool kv_lock_strip_lease(struct dkv_slice *key, uint64_t lease);
+
+/* Whether a put must keep the key on its lease, and the delete of a range must leave it. */
+static inline bool kv_lock_is_protected(struct dkv_slice key, const struct kv_record *record,
+                                        bool keeps_candidates)
+{
+    return record->is_lock ||
+           (keeps_candidates && record->lease != 0 && kv_lock_strip_lease(&key, record->lease));
+}
 
 enum kv_lock_verdict { KV_LOCK_NO, KV_LOCK_YES, KV_LOCK_UNKNOWN };
 

@@ -182,7 +182,7 @@ static int run_delete(struct kv_txn_run *run, const struct kv_txn_op *op)
     int status = pass__begin(run, read, true);
 
     while (status == DKV_OK && (status = pass__next(run, &key, &record)) == DKV_OK) {
-        if (delete_record(run, key, &record))
+        if (locks__leave(run, key, &record) || delete_record(run, key, &record))
             continue;
         if (!(op->flags & KV_DELETE_STEP))
             return run__refuse(run, KV_OUTCOME_TOO_MANY);
@@ -227,14 +227,15 @@ static int write_of(struct kv_txn_run *run, const struct kv_txn_op *op, struct k
 
     *write_out = kv_effects_find(run->effects, key);
     if (*write_out != NULL)
-        return DKV_OK;
+        return locks__check_write(run, op, *write_out);
     status = source->get(source, &read, &old);
     if (status == DKV_OK)
         status = run__charge(run, 1, kv_change_size(key, &old));
     if (status != DKV_OK && status != DKV_ENOENT)
         return status;
     *write_out = add_write(run, key, status == DKV_OK ? &old : NULL);
-    return *write_out != NULL ? DKV_OK : run__refuse(run, KV_OUTCOME_TOO_MANY);
+    return *write_out != NULL ? locks__check_write(run, op, *write_out)
+                              : run__refuse(run, KV_OUTCOME_TOO_MANY);
 }
 
 /* Begins the next version of a key.  A new key gets the lease of the operation. */
@@ -558,6 +559,10 @@ int kv_txn_run(struct kv_txn_run *run, struct kv_result *result_out)
         enter_block(run, &run->txn->block);
     }
     status = evaluate(run, result_out);
+    if (status == DKV_OK && run->locks_left > 0) {
+        result_out->outcome |= KV_RESULT_LEFT_LOCKS | KV_RESULT_HAS_NUMBER;
+        result_out->number = (int64_t)run->locks_left;
+    }
     if (status == DKV_OK && run->has_added) {
         result_out->outcome |= KV_RESULT_HAS_NUMBER;
         result_out->number = run->last_sum;

@@ -38,6 +38,8 @@ struct kv_source {
     /* The lease, even if it has expired: DKV_OK or DKV_ENOENT.  Only the machine sets it: without it
      * no lease is checked, which is right for a transaction that the machine has accepted. */
     int (*lease)(struct kv_source *source, uint64_t id, struct kv_lease *lease_out);
+    /* Whether etcd's lock of this name has candidates (kv/lease.h).  It is set as lease() is. */
+    bool (*has_candidates)(struct kv_source *source, struct dkv_slice name);
     /* As in kv_lease_is_expired.  The source gives expired records too, with is_expired set. */
     uint64_t expired_before_ms;
 };
@@ -47,6 +49,7 @@ struct kv_op_result {
         count; /* get: records given, or all with KV_GET_COUNT*; delete: keys; put, add: 1 if replaced */
     int64_t sum;          /* add */
     struct dkv_slice key; /* append */
+    uint64_t locks_left;  /* delete */
     bool has_more;        /* get, KV_DELETE_STEP: the range has further keys */
     bool succeeded;       /* inner: its `then` branch runs */
 };
@@ -130,6 +133,7 @@ struct kv_txn_run {
     struct budget *budget;
     struct kv_decompressor *decompressor; /* for conditions; NULL if all values are plain */
     bool marks_lock;                      /* the keys that it creates on a lease */
+    bool protects_locks;                  /* Version 9 is in use. */
     /* For gets: the number of the source's keys in the range of its cursor.  It may pause the run as
      * the source does.  If it is NULL, the run reads them all. */
     int (*count)(struct kv_source *source, const struct kv_source_read *read, uint64_t *count_out);
@@ -144,6 +148,7 @@ struct kv_txn_run {
     struct kv_txn_op put_of_append; /* A paused source may still point to it. */
     uint32_t append_count;
     int64_t last_sum;
+    uint64_t locks_left;
     bool has_revoked, is_partial, has_added;
     bool needs_clock; /* It has met an expired key, or has skipped a get that could. */
     enum kv_txn_outcome refusal;

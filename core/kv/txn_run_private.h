@@ -1,4 +1,4 @@
-/* Private to core/kv/txn_run.c and txn_pass.c. */
+/* Private to core/kv/txn_run.c, txn_pass.c and txn_locks.c. */
 #ifndef KV_TXN_RUN_PRIVATE_H
 #define KV_TXN_RUN_PRIVATE_H
 
@@ -24,5 +24,12 @@ int pass__begin(struct kv_txn_run *run, struct kv_source_read read, bool sees_wr
 int pass__next(struct kv_txn_run *run, struct dkv_slice *key_out, struct kv_record *record_out);
 /* Any other status than DKV_OK and DKV_ENOENT is returned, and leaves the pass to be resumed. */
 int pass__end(struct kv_txn_run *run, int status);
+
+/* Refuses the run if an operation that stores a key would take a lock off its lease, or give a name
+ * a second holder.  It may pause the run as its source does. */
+int locks__check_write(struct kv_txn_run *run, const struct kv_txn_op *op,
+                       const struct kv_write *write);
+/* Whether the delete that runs leaves this key, which it then counts. */
+bool locks__leave(struct kv_txn_run *run, struct dkv_slice key, const struct kv_record *record);
 
 #endif

@@ -29,7 +29,8 @@ int service_check_write(const struct service *service, struct dkv_slice key,
                         struct dkv_slice value);
 
 /* Proposes a copy of the command, or fails as service_check_write does.  With DKV_OK,
- * service_write_result says what it did.  The key of a delete is borrowed until release(). */
+ * service_write_result says what it did.  The key of a delete is borrowed until release().  A put
+ * on a lock fails with SERVICE_ELOCK_HELD. */
 void service_write(struct service_op *op, const struct kv_command *command, service_done_fn *done);
 
 /* The limit of the document that has all tokens, users and roles. */

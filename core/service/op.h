@@ -56,6 +56,8 @@ struct service_front_end {
     /* Called around a long wait: the request is no longer in flight, and its age restarts.  Only the
      * first call may return false, if too many requests wait. */
     bool (*park)(struct service_op *op);
+    /* Its writes treat the keys of etcd's locks as any others, because etcd does. */
+    bool overwrites_candidates;
 };
 
 enum service_denial_reason {

@@ -87,7 +87,7 @@ struct model_run {
     uint64_t revoked;
     uint32_t member; /* the outermost operation that runs, counted as by kv_result_member */
     bool has_added;
-    int64_t sum;
+    int64_t sum, locks_left;
 };
 struct kv_result model_run_txn(struct model_run *run);
 

@@ -114,6 +114,9 @@ static unsigned put(struct model_run *run, const struct kv_txn_op *op)
         return refusal;
     if (key->revision == 0 && (op->flags & (KV_PUT_IGNORE_VALUE | KV_PUT_IGNORE_LEASE)) != 0)
         return KV_OUTCOME_NO_KEY;
+    if (run->model->has_version_9 && key->is_lock && (op->flags & KV_PUT_IGNORE_LEASE) == 0 &&
+        op->lease != key->lease)
+        return KV_OUTCOME_LOCKED;
     store(run, op, key);
     if ((op->flags & KV_PUT_IGNORE_VALUE) == 0)
         key->value = *(const uint8_t *)op->value.data;
@@ -164,9 +167,13 @@ static unsigned delete_keys(struct model_run *run, const struct kv_txn_op *op)
 {
     bool is_revoke = op->kind == KV_TXN_REVOKE;
     unsigned refusal = is_revoke ? use_lease(run, op->lease) : 0;
+    bool leaves_locks = run->model->has_version_9 && !is_revoke && op->range.kind != KV_RANGE_KEY &&
+                        (op->flags & KV_DELETE_ENDS_LOCKS) == 0;
 
     for (uint32_t i = 0; i < MODEL_KEYS; i++) {
-        if (is_revoke ? run->after.keys[i].lease == op->lease : is_in(&op->range, i))
+        if (leaves_locks && run->after.keys[i].is_lock)
+            run->locks_left += is_in(&op->range, i);
+        else if (is_revoke ? run->after.keys[i].lease == op->lease : is_in(&op->range, i))
             run->after.keys[i] = (struct model_key){0};
         if (!is_revoke && op->range.kind != KV_RANGE_KEY && is_in(&op->range, i))
             run->written |= 1u << i;
@@ -256,6 +263,10 @@ struct kv_result model_run_txn(struct model_run *run)
         return result;
     result = (run->txn->flags & KV_TXN_PLAIN) != 0 ? plain_result(run, is_then)
                                                    : block_result(run, is_then);
+    if (run->locks_left > 0) {
+        result.outcome |= KV_RESULT_LEFT_LOCKS | KV_RESULT_HAS_NUMBER;
+        result.number = run->locks_left;
+    }
     if (run->has_added) {
         result.outcome |= KV_RESULT_HAS_NUMBER;
         result.number = run->sum;

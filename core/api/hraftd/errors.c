@@ -46,6 +46,7 @@ static enum answer answer_for(int status)
     case SERVICE_EREBUILDING:
     case SERVICE_EGONE:
     case SERVICE_EKEY_REUSED:
+    case SERVICE_ELOCK_HELD:
         return ANSWER_NATIVE;
     default:
         return ANSWER_UNLISTED;

@@ -35,8 +35,11 @@ static void delete_done(struct service_op *op, int status)
                       request->deleted);
     } else if (call_succeeded(call, status)) {
         call->is_replayed = request->is_replayed;
-        reply_json(call, json_pack("{s:I, s:I}", "revision", (json_int_t)request->revision,
-                                   "deleted", (json_int_t)request->deleted));
+        reply_json(call,
+                   json_pack("{s:I, s:I, s:o*}", "revision", (json_int_t)request->revision,
+                             "deleted", (json_int_t)request->deleted, "locks_left",
+                             request->locks_left > 0 ? json_integer((json_int_t)request->locks_left)
+                                                     : NULL));
     }
 }
 
@@ -96,10 +99,11 @@ static bool take_range(struct call *call, struct delete_state *s)
 
 void route_delete_prefix(struct call *call)
 {
-    static const char *const parameters[] = {"prefix", "from", "to", "all", NULL};
+    static const char *const parameters[] = {"prefix", "from", "to", "all", "locks", NULL};
     struct delete_state *s = call_new_state(call, sizeof(*s), state_fini);
 
     if (!take_range(call, s) || !call_check_query(call, parameters) ||
+        !params_take_locks(call, &s->request.ends_locks) ||
         !params_take_idempotency_key(call, &s->request.step.idempotency_key) ||
         !call_check_no_condition(
             call, "a prefix has no ETag; for a delete with conditions use POST /txn"))

@@ -146,8 +146,9 @@ static void on_abort(struct http_request *request, enum http_abort why)
 static bool take_options(struct call *call, struct request_backup *request)
 {
     static const char *const parameters[] = {"tokens", "locks", "keep_lock", "fence", NULL};
-    struct dkv_slice tokens = call_query(call, "tokens"), locks = call_query(call, "locks");
+    struct dkv_slice tokens = call_query(call, "tokens");
     bool takes_tokens = tokens.data != NULL && !http_query_is(tokens, "keep");
+    bool ends_locks;
 
     if (!call_check_query(call, parameters))
         return false;
@@ -155,13 +156,11 @@ static bool take_options(struct call *call, struct request_backup *request)
         reply_problem(call, &problem_bad_query, "tokens is keep or backup");
         return false;
     }
-    if (locks.data != NULL && !http_query_is(locks, "end")) {
-        reply_problem(call, &problem_bad_query, "locks is end, or is left out");
+    if (!params_take_locks(call, &ends_locks))
         return false;
-    }
     request->tokens = takes_tokens ? BACKUP_TOKENS_TAKE : BACKUP_TOKENS_KEEP;
     request->may_expose = tokens.data == NULL && call->op.is_free;
-    request->keeps_locks = locks.data == NULL;
+    request->keeps_locks = !ends_locks;
     return true;
 }
 

@@ -116,6 +116,8 @@ static void end_result(void *ctx, const struct kv_txn_op *op, const struct kv_op
     }
     if (op->kind == KV_TXN_DELETE)
         buf_addf(&s->answer, "\"deleted\":%" PRIu64, result->count);
+    if (result->locks_left > 0)
+        buf_addf(&s->answer, ",\"locks_left\":%" PRIu64, result->locks_left);
     if (op->kind == KV_TXN_APPEND)
         json_bytes_add(&s->answer, "key", result->key);
     if (op->kind == KV_TXN_ADD)

@@ -160,16 +160,31 @@ static bool read_get(const struct reader *r, const struct fields *f, struct kv_t
                          TXN_PAGE_ITEMS);
 }
 
+static bool read_locks(const struct fields *f, struct kv_txn_op *op)
+{
+    const json_t *locks = body_get(f->object, "locks");
+
+    if (locks == NULL)
+        return true;
+    if (!slice_is(body_text(locks), "end"))
+        return fields_refuse(f, "locks", &problem_bad_body, "write \"end\", or leave it out");
+    op->flags |= KV_DELETE_ENDS_LOCKS;
+    return op->range.kind != KV_RANGE_KEY ||
+           fields_refuse(f, "locks", &problem_bad_body,
+                         "leave it out; the delete of one key always ends its lock");
+}
+
 static bool read_delete(const struct reader *r, const struct fields *f, struct kv_txn_op *op)
 {
-    static const char *const names[] = {"key",      "key_b64", "prefix", "prefix_b64", "from",
-                                        "from_b64", "to",      "to_b64", "all",        NULL};
+    static const char *const names[] = {"key",  "key_b64",  "prefix", "prefix_b64",
+                                        "from", "from_b64", "to",     "to_b64",
+                                        "all",  "locks",    NULL};
     struct service_bounds *bounds = bounds_of(r->body, op);
     bool is_all = false, is_empty;
 
     op->kind = KV_TXN_DELETE;
     if (!fields_check(f, names) || !txn_fields_read_keys(f, op, bounds) ||
-        !fields_take_bool(f, "all", &is_all))
+        !fields_take_bool(f, "all", &is_all) || !read_locks(f, op))
         return false;
     is_empty = op->range.kind != KV_RANGE_KEY && op->range.key.len == 0;
     if (is_empty && !is_all && bounds_need_all(bounds, op->range.key))

@@ -146,6 +146,17 @@ bool params_take_switch(struct call *call, const char *name, bool *is_on_out)
     return false;
 }
 
+bool params_take_locks(struct call *call, bool *ends_locks_out)
+{
+    struct dkv_slice value = call_query(call, "locks");
+
+    *ends_locks_out = http_query_is(value, "end");
+    if (value.data == NULL || *ends_locks_out)
+        return true;
+    reply_problem(call, &problem_bad_query, "locks is end, or is left out");
+    return false;
+}
+
 bool params_take_lease_id(struct call *call, const char *name, uint64_t *lease_out)
 {
     return take(call, name, &problem_bad_lease, params_parse_lease, lease_out);

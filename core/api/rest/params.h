@@ -30,6 +30,8 @@ bool params_take_number(struct call *call, const char *name, uint64_t *number_ou
 bool params_take_switch(struct call *call, const char *name, bool *is_on_out);
 bool params_take_lease_id(struct call *call, const char *name, uint64_t *lease_out);
 bool params_take_ttl(struct call *call, uint64_t *ttl_ms_out);
+/* ?locks=end. */
+bool params_take_locks(struct call *call, bool *ends_locks_out);
 /* ?lease= or ?ttl=, but not both. */
 bool params_take_lease(struct call *call, uint64_t *lease_out, uint64_t *ttl_ms_out);
 

@@ -466,6 +466,13 @@ static const struct reply_row rows[] = {
                "with z-9 after the prefix; delete that key, or use another prefix"},
     {SERVICE_ENOT_A_NUMBER, &problem_not_a_number,
      .detail = "the key's value is not a whole number of 64 bits, such as 42 or -7"},
+    {SERVICE_ELOCK_HELD, &problem_locked,
+     .detail =
+         "the key is a held lock, and this write would take it off its lease; write to another "
+         "key, or keep the lease with lease=keep"},
+    {SERVICE_ENAME_TAKEN, &problem_locked,
+     .detail = "a key NAME/LEASE on that lease takes etcd's lock NAME, and the lock NAME is held; "
+               "write to another key, or wait until it is free"},
     {SERVICE_EANSWER_TOO_LARGE, &problem_answer_too_large,
      .detail = "one transaction reads at most 16 MiB; split it, or give its gets a lower limit"},
     {SERVICE_EKEY_REUSED, &problem_key_reused,

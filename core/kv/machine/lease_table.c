@@ -6,6 +6,19 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
+struct lock_name {
+    struct kv_table_link link;
+    uint32_t candidates, len;
+    uint8_t bytes[];
+};
+
+static struct dkv_slice name_of(const struct kv_table_link *link)
+{
+    const struct lock_name *name = (const struct lock_name *)link;
+
+    return (struct dkv_slice){name->bytes, name->len};
+}
+
 static struct dkv_slice id_of(const struct kv_table_link *link)
 {
     const struct kv_lease_entry *entry = (const struct kv_lease_entry *)link;
@@ -27,11 +40,13 @@ void kv_lease_table_init(struct kv_lease_table *table, const uint64_t hash_key[2
 {
     kv_table_init(&table->leases, hash_key, id_of);
     kv_table_init(&table->members, hash_key, key_of);
+    kv_table_init(&table->lock_names, hash_key, name_of);
 }
 
 bool kv_lease_table_clear_step(struct kv_lease_table *table)
 {
-    return kv_table_clear_step(&table->members, release) &&
+    return kv_table_clear_step(&table->lock_names, release) &&
+           kv_table_clear_step(&table->members, release) &&
            kv_table_clear_step(&table->leases, release);
 }
 
@@ -39,6 +54,8 @@ void kv_lease_table_fini(struct kv_lease_table *table)
 {
     kv_table_clear(&table->leases, release);
     kv_table_clear(&table->members, release);
+    kv_table_clear(&table->lock_names, release);
+    kv_table_fini(&table->lock_names);
     kv_table_fini(&table->leases);
     kv_table_fini(&table->members);
 }
@@ -56,6 +73,41 @@ struct kv_lease_member *kv_lease_table_find_key(const struct kv_lease_table *tab
 {
     return (struct kv_lease_member *)kv_table_find(&table->members,
                                                    kv_table_hash(&table->members, key), key);
+}
+
+static struct lock_name *find_name(const struct kv_lease_table *table, struct dkv_slice name)
+{
+    return (struct lock_name *)kv_table_find(&table->lock_names,
+                                             kv_table_hash(&table->lock_names, name), name);
+}
+
+bool kv_lease_table_has_candidates(const struct kv_lease_table *table, struct dkv_slice name)
+{
+    return find_name(table, name) != NULL;
+}
+
+static void add_candidate(struct kv_lease_table *table, struct dkv_slice name)
+{
+    struct lock_name *found = find_name(table, name);
+
+    if (found == NULL) {
+        found = xmalloc(sizeof(*found) + name.len);
+        *found = (struct lock_name){.len = (uint32_t)name.len};
+        memcpy(found->bytes, name.data, name.len);
+        kv_table_add(&table->lock_names, kv_table_hash(&table->lock_names, name), &found->link);
+    }
+    found->candidates++;
+}
+
+static void remove_candidate(struct kv_lease_table *table, struct dkv_slice name)
+{
+    struct lock_name *found = find_name(table, name);
+
+    dkv_assert(found != NULL && found->candidates > 0);
+    if (--found->candidates > 0)
+        return;
+    kv_table_remove(&table->lock_names, &found->link);
+    free(found);
 }
 
 struct kv_lease_entry *kv_lease_table_add(struct kv_lease_table *table,
@@ -93,12 +145,18 @@ struct kv_lease_member *kv_lease_table_attach(struct kv_lease_table *table,
     entry->key_count++;
     entry->bytes += size;
     kv_table_add(&table->members, kv_table_hash(&table->members, key), &member->link);
+    if (kv_lock_strip_lease(&key, entry->lease.id))
+        add_candidate(table, key);
     return member;
 }
 
 void kv_lease_table_detach(struct kv_lease_table *table, struct kv_lease_member *member)
 {
+    struct dkv_slice name = kv_lease_member_key(member);
+
     dkv_assert(member->entry->key_count > 0 && member->entry->bytes >= member->size);
+    if (kv_lock_strip_lease(&name, member->entry->lease.id))
+        remove_candidate(table, name);
     member->entry->key_count--;
     member->entry->bytes -= member->size;
     list_remove(&member->in_lease);

@@ -32,6 +32,7 @@ struct kv_lease_member {
 
 struct kv_lease_table {
     struct kv_table leases, members;
+    struct kv_table lock_names; /* that have candidates (kv/lease.h) among the members */
 };
 
 static inline struct dkv_slice kv_lease_member_key(const struct kv_lease_member *member)
@@ -53,6 +54,8 @@ bool kv_lease_table_clear_step(struct kv_lease_table *table);
 struct kv_lease_entry *kv_lease_table_find(const struct kv_lease_table *table, uint64_t id);
 struct kv_lease_member *kv_lease_table_find_key(const struct kv_lease_table *table,
                                                 struct dkv_slice key);
+
+bool kv_lease_table_has_candidates(const struct kv_lease_table *table, struct dkv_slice name);
 
 /* Copies the lease, which is new, without its inline key.  The caller fills in what describes the record. */
 struct kv_lease_entry *kv_lease_table_add(struct kv_lease_table *table,

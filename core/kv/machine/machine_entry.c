@@ -25,6 +25,9 @@ static struct kv_result write_plain(struct kv_machine *m, struct overlay_item *i
     if (!condition_holds(command, existed, item->record.revision))
         return (struct kv_result){.outcome = KV_OUTCOME_CONDITION,
                                   .revision = existed ? item->record.revision : 0};
+    if (command->op == KV_OP_PUT && existed && machine__protects_locks(m) &&
+        kv_lock_is_protected(item->key, &item->record, command->keeps_candidates))
+        return (struct kv_result){.outcome = KV_OUTCOME_LOCKED, .revision = m->revision};
     if (command->op == KV_OP_PUT) {
         const struct kv_record record = {
             .changes = existed ? item->record.changes + 1 : 1,
@@ -228,6 +231,7 @@ int machine__carry_out(struct kv_machine *m, const struct raft_entry *entry,
     if (status != DKV_OK)
         return status;
     command = m->command;
+    m->version = version;
     m->ending.keys_passed = 0;
     m->source.expired_before_ms = kv_state_expired_before(&m->next_state);
     m->writer = writer_of(m, &command, version);

@@ -228,14 +228,15 @@ static int commit(struct kv_machine *m)
     return DKV_OK;
 }
 
-/* If a delete was the only operation, it has taken every key of its range up to its last write. */
+/* If a delete was the only operation and has left no locks, it has taken every key of its range up to
+ * its last write. */
 static void note_step(struct kv_machine *m)
 {
     const struct kv_txn_block *block = &m->txn->block;
     size_t count = m->effects.write_count;
 
     if (block->condition_count == 0 && block->then_count == 1 &&
-        block->then_ops[0].kind == KV_TXN_DELETE && count > 0)
+        block->then_ops[0].kind == KV_TXN_DELETE && count > 0 && m->progress.run.locks_left == 0)
         machine__note_gap(m, block->then_ops[0].range.key,
                           kv_effects_at(&m->effects, count - 1)->key);
 }
@@ -269,7 +270,7 @@ static void write_receipt(struct kv_machine *m, struct overlay_item *item, struc
     machine__write_receipt(m, item, &receipt);
 }
 
-/* A refusal by a value is final too, or a late copy of the request could succeed after all. */
+/* A refusal by a value or a lock is final too, or a late copy of the request could succeed after all. */
 static bool is_final(const struct kv_result *result)
 {
     return kv_result_outcome(result) <= KV_OUTCOME_REQUIRE || kv_result_has_member(result);
@@ -328,6 +329,7 @@ int machine__carry_out_txn(struct kv_machine *m, struct dkv_slice payload,
         /* Entries of version 4 must replay to the records that their snapshots have. */
         m->progress.run.marks_lock =
             m->writer.kind != KV_WRITER_UNKNOWN && kv_txn_takes_lock(m->txn);
+        m->progress.run.protects_locks = machine__protects_locks(m);
     }
     if (!(m->txn->flags & KV_TXN_RECEIPT))
         return run(m, NULL, result_out);

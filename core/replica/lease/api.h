@@ -29,6 +29,8 @@ uint64_t lease__expired(const struct replica *r); /* leases, since the start */
 /* clock.c */
 void lease__count_time(struct replica *r, bool is_serving); /* on the leader, before the writes */
 void lease__batch_applied(struct replica *r, const struct kv_batch *batch);
+/* A write that grants a lease has been admitted. */
+void lease__note_grant(struct replica *r);
 /* The writes may follow only if this has returned true in the same turn. */
 bool lease__tick_before_writes(struct replica *r, bool sets_deadlines);
 /* Whether a lease exists, or this leader may have proposed one. */

@@ -40,6 +40,7 @@ struct service_campaign {
 };
 
 /* Writes the key, and waits until it leads.  It needs write on the key and list on the prefix.
+ * SERVICE_ENAME_TAKEN: the lock of lock.h with its name is held.
  * SERVICE_ECANDIDATE_GONE: the key was deleted meanwhile.  After other failures the key is deleted,
  * unless the node stops: the client can then resume its place on another node. */
 void service_campaign(struct service_op *op, struct service_campaign *campaign,

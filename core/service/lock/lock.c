@@ -1,6 +1,7 @@
 /* An attempt is one transaction.  A request that waits has a watch on the key and a place in the
  * lock's queue.  Only the first in the queue tries when the key is deleted, so the log entries of a
- * handover do not grow with the waiters. */
+ * handover do not grow with the waiters.  While etcd's lock of the name has candidates, the watch
+ * covers their keys too. */
 #include "service/lock/lock.h"
 
 #include "access/secret.h"
@@ -101,6 +102,15 @@ void service_lock_abandon(struct service_lock *lock)
         stop_waiting(lock, SERVICE_EGONE);
 }
 
+static bool ends_candidate(const struct service_lock *lock, const struct kv_change *change)
+{
+    struct dkv_slice name = change->key;
+    uint64_t lease = change->has_old ? change->old_record.lease : 0;
+
+    return lease != 0 && !(change->has_new && change->new_record.lease == lease) &&
+           kv_lock_strip_lease(&name, lease) && name.len == lock->key.len;
+}
+
 static enum service_delivery on_changes(struct service_watch *watch,
                                         struct service_changes *changes)
 {
@@ -109,6 +119,11 @@ static enum service_delivery on_changes(struct service_watch *watch,
     size_t cursor = 0;
 
     while (service_changes_next(changes, &cursor, &change)) {
+        if (change.key.len != lock->key.len) {
+            if (ends_candidate(lock, &change))
+                raise_to(&lock->freed, change.revision);
+            continue;
+        }
         raise_to(change.has_new ? &lock->taken : &lock->freed, change.revision);
         /* Another request has taken the lock with the same lease. */
         if (change.has_new && change.new_record.lease == lock->lease)
@@ -169,6 +184,15 @@ static void wait_or_give_up(struct service_lock *lock)
         finish(lock, status);
 }
 
+static void wait_for_candidates(struct service_lock *lock)
+{
+    if (lock->scope.keys.kind == KV_RANGE_KEY) {
+        service_watch_cancel(&lock->watch);
+        lock->scope.keys.kind = KV_RANGE_PREFIX;
+    }
+    wait_or_give_up(lock);
+}
+
 static void on_turn(struct service_op *op, int status)
 {
     struct service_lock *lock = lock_of(op);
@@ -191,7 +215,7 @@ static int authorize_read(struct service_op *op, int read_status)
     int status = service_refresh_caller(op);
 
     if (status == DKV_OK)
-        status = service_check_range(op, ACCESS_WRITE, &lock_of(op)->scope.keys);
+        status = service_check_range(op, ACCESS_WRITE, &(struct kv_range){.key = lock_of(op)->key});
     return status == DKV_OK ? read_status : status;
 }
 
@@ -313,10 +337,13 @@ static void on_attempted(struct service_op *op, int status)
     bool may_have_gate = status == SERVICE_ELEASE_EXISTS || status == REQUEST_EDEADLINES;
     bool has_lease = lock->ttl_ms == 0 || (lock->ticket.len > 0 && outcome == KV_OUTCOME_ELSE);
 
-    lock->is_replayed = status == DKV_OK && kv_result_is_replayed(result);
+    lock->is_replayed =
+        (status == DKV_OK || status == SERVICE_ENAME_TAKEN) && kv_result_is_replayed(result);
     lock->is_at_gate = lock->attempt == ATTEMPT_GATED && may_have_gate;
     if (lock->is_at_gate || (status == DKV_OK && outcome != KV_OUTCOME_SUCCEEDED && has_lease))
         service_await_applied(op, result->revision, on_applied);
+    else if (status == SERVICE_ENAME_TAKEN)
+        wait_for_candidates(lock);
     else if (status != DKV_OK)
         finish(lock, status);
     else if (outcome == KV_OUTCOME_SUCCEEDED)
@@ -426,7 +453,7 @@ static void on_unlocked(struct service_op *op, int status)
         service_await_applied(op, lock->txn.result.revision, on_applied);
 }
 
-/* A put with another lease, or with none, has turned the lock into data. */
+/* Before version 9, a put with another lease, or with none, turned the lock into data. */
 static void on_changed_key(struct service_op *op, int status)
 {
     struct service_lock *lock = lock_of(op);

@@ -1,6 +1,7 @@
 /* Locks: a lock is a key on a lease, and its fencing token is the revision that created the key.
  *
- * Its record is marked as that of a lock (kv_txn_takes_lock).
+ * Its record is marked as that of a lock (kv_txn_takes_lock).  It is not free while the lock of
+ * election.h with its name has candidates.
  *
  * The operations follow the contract of op.h, on the thread of the service.  They check their
  * arguments and rights, and fail, as service_txn does.  The front end owns the struct, which starts

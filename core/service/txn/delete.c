@@ -104,13 +104,19 @@ static void begin_next_step(struct service_op *op, struct service_delete *reques
     service_defer(op, attempt_step);
 }
 
+static uint32_t flags_of(const struct service_delete *request)
+{
+    return (request->wants_previous ? KV_OP_PREVIOUS : 0) |
+           (request->ends_locks ? KV_DELETE_ENDS_LOCKS : 0);
+}
+
 static void on_range_measured(struct service_op *op, int status)
 {
     struct service_delete *request = container_of(op->compound, struct service_delete, step);
 
     service_unpin(op);
     request->delete_op.kind = KV_TXN_DELETE;
-    request->delete_op.flags = KV_OP_PREVIOUS;
+    request->delete_op.flags = flags_of(request);
     request->step.skips_dry_run = true;
     if (status == DKV_OK)
         begin_next_step(op, request);
@@ -164,6 +170,7 @@ static void on_step(struct service_op *op, int status)
     if (status == DKV_OK) {
         request->is_replayed = !is_in_steps(request) && kv_result_is_replayed(&step->result);
         request->deleted += kv_result_deleted(&step->result);
+        request->locks_left = kv_result_locks_left(&step->result);
         request->revision = step->result.revision;
         request->lacks_results |= step->visitor != NULL && !step->has_results;
     }
@@ -183,9 +190,8 @@ void service_delete_range(struct service_op *op, struct service_delete *request,
     dkv_assert(done != NULL && request->revision == 0);
     request->done = done;
     request->client = op->front_end;
-    request->delete_op = (struct kv_txn_op){.kind = KV_TXN_DELETE, .range = request->range};
-    if (request->wants_previous)
-        request->delete_op.flags |= KV_OP_PREVIOUS;
+    request->delete_op = (struct kv_txn_op){
+        .kind = KV_TXN_DELETE, .flags = flags_of(request), .range = request->range};
     if (request->range.kind != KV_RANGE_KEY)
         keep_certificate(op, request);
     request->step.txn.block =

@@ -43,6 +43,10 @@ static int status_of(const struct kv_result *result)
         return SERVICE_ENO_SEQUENCE;
     case KV_OUTCOME_NOT_A_NUMBER:
         return SERVICE_ENOT_A_NUMBER;
+    case KV_OUTCOME_LOCKED:
+        return SERVICE_ELOCK_HELD;
+    case KV_OUTCOME_NAME_TAKEN:
+        return SERVICE_ENAME_TAKEN;
     default:
         /* A newer leader may know further outcomes. */
         return kv_result_outcome(result) == KV_OUTCOME_NONE ||
@@ -127,7 +131,7 @@ static void on_written(struct service_op *op, int status)
             return;
         }
     }
-    if (status == DKV_OK) {
+    if (status == DKV_OK || status == SERVICE_ELOCK_HELD) {
         t->result = op->write.result;
         status = status_of(&t->result);
     }
@@ -162,6 +166,12 @@ static struct service_cost cost_of(const struct service_txn *t)
                                    : limits__cost_of_txn(&t->txn, t->is_unlock);
 }
 
+/* No leader refuses a version that is in use, so the flag never fails a request during an upgrade. */
+static bool keeps_candidates(const struct service_op *op)
+{
+    return !op->front_end->overwrites_candidates && op->service->backend->header->protects_locks;
+}
+
 static void propose_txn(struct service_txn *t)
 {
     struct blob *command = NULL;
@@ -189,6 +199,8 @@ static void begin_write(struct service_txn *t)
     int status = prepare_to_read(t);
 
     t->txn.flags &= KV_TXN_PLAIN;
+    if (keeps_candidates(t->op))
+        t->txn.flags |= KV_TXN_KEEPS_CANDIDATES;
     if (service_is_admin_of_all(t->op))
         t->txn.flags |= KV_TXN_ADMIN;
     if (lease_share_overrides_owner(t->share))

@@ -83,18 +83,20 @@ bool service_txn_writes_after(const struct service_txn *txn, const struct kv_txn
 bool service_txn_must_show(const struct service_txn *txn, size_t bytes);
 
 /* Deletes a range in as many entries as its size needs.  With an idempotency key it is one entry,
- * or fails with SERVICE_ETOO_MANY_CHANGES. */
+ * or fails with SERVICE_ETOO_MANY_CHANGES.  It leaves locks, unless the range is one key. */
 struct service_delete {
     /* The front end may set the idempotency key, awaits_apply, and a visitor for each step. */
     struct service_txn step;
     struct kv_range range;
     bool wants_previous; /* KV_OP_PREVIOUS */
+    bool ends_locks;     /* KV_DELETE_ENDS_LOCKS */
 
     /* Results, also after an error: earlier steps stay done. */
     uint64_t deleted;
-    uint64_t revision;  /* of the last step; 0: there was none */
-    bool lacks_results; /* The visitor has missed a step. */
-    bool is_replayed;   /* The front end's idempotency key was known. */
+    uint64_t locks_left; /* by the last step, which passes all that the earlier ones have left */
+    uint64_t revision;   /* of the last step; 0: there was none */
+    bool lacks_results;  /* The visitor has missed a step. */
+    bool is_replayed;    /* The front end's idempotency key was known. */
 
     /* The service's own. */
     struct kv_txn_op delete_op;

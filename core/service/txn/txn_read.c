@@ -257,6 +257,9 @@ void txn__evaluate(struct service_txn *t, uint64_t revision, service_done_fn *do
                                  .budget = &r->budget,
                                  .count = txn_source_count};
     r->run.sequence = t->is_dry_run ? r->run.revision : kv_result_sequence(&t->result);
+    /* In an entry that was accepted, the protection has changed nothing unless it has left locks. */
+    r->run.protects_locks =
+        !t->is_dry_run && t->op->is_write && kv_result_has_left_locks(&t->result);
     advance(r);
 }
 

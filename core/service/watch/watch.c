@@ -16,15 +16,22 @@ static unsigned rights_of(const struct service_watch *watch, const struct kv_ran
     return watch->kind == SERVICE_WATCH_KEYS ? ACCESS_LIST : ACCESS_LIST | ACCESS_READ;
 }
 
+/* A waiter may watch the keys that begin with the name of its lock, and shows none of them. */
+static struct kv_range keys_to_check(const struct service_watch *watch, const struct kv_range *keys)
+{
+    return watch->kind == SERVICE_WATCH_LOCK ? (struct kv_range){.key = keys->key} : *keys;
+}
+
 /* A new admission also notices that the token has expired, or that access.mode has changed. */
 int service_watch_authorize(struct service_watch *watch, const struct kv_range *keys)
 {
+    const struct kv_range checked = keys_to_check(watch, keys);
     struct service_op *op = watch->op;
     int status = service_admit(op, NEEDS_TOKEN);
     int64_t expires_s;
 
     if (status == DKV_OK)
-        status = service_check_range(op, rights_of(watch, keys), keys);
+        status = service_check_range(op, rights_of(watch, keys), &checked);
     if (status != DKV_OK)
         return status;
     watch->checked_version = (uint32_t)op->caller_version;
@@ -35,7 +42,9 @@ int service_watch_authorize(struct service_watch *watch, const struct kv_range *
 
 bool service_watch_is_allowed(const struct service_watch *watch, const struct kv_range *keys)
 {
-    return service_would_allow_range(watch->op, rights_of(watch, keys), keys);
+    const struct kv_range checked = keys_to_check(watch, keys);
+
+    return service_would_allow_range(watch->op, rights_of(watch, keys), &checked);
 }
 
 void watch__refresh_rights(struct watchers *w)

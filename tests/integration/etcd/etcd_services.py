@@ -22,6 +22,7 @@ DKVCTL = os.environ.get("DKVCTL", BUILDDIR + "/dkvctl")
 NOT_LEADER = Status(2, "election: not leader")
 EXPIRED = Status(2, "mutex: session is expired")
 OK = Status(0, "")
+FAILED_PRECONDITION = 9
 
 
 def settled(client, method, **fields):
@@ -216,6 +217,35 @@ def node_inflation_is_bounded(node, client):
         renewal = pb.LeaseKeepAliveRequest(ID=lease).SerializeToString() + b"\x7a\x80\x80\x02" + bytes(1 << 15)
         answers = send_gzip(connection, "LeaseKeepAlive", *[gzip.compress(renewal)] * 200).messages()
         equal([answer.ID for answer in answers], [lease] * 200)
+
+
+def node_a_name_has_one_holder_in_both_apis(node, client):
+    node.put("both/data", "x", "?ttl=1h")
+    held = node.ask_settled("POST", "/lock/both?ttl=1h").json()
+    lease = grant(client)
+    for method in "Lock", "Campaign":
+        equal(client.outcome(method, name=b"both", lease=lease).code, FAILED_PRECONDITION)
+    equal(client.outcome("Put", key=b"both/%x" % lease, lease=lease).code, FAILED_PRECONDITION)
+    equal(client.outcome("Put", key=b"both").code, FAILED_PRECONDITION)
+    equal(client.call("DeleteRange", **prefix(b"both"), prev_kv=True).deleted, 1)
+    equal(node.ask_settled("DELETE", f"/lock/both?fence={held['fence']}").status, 204)
+    key, second = client.call("Lock", name=b"both", lease=lease).key, Waiter(client, b"both")
+    equal(node.ask_settled("POST", "/lock/both?ttl=1h").status, 409)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        waiter = pool.submit(node.ask, "POST", "/lock/both?ttl=1h&wait=10m")
+        second.wins_after(client.call("Unlock", key=key))
+        released = client.call("LeaseRevoke", ID=second.lease).header.revision
+        assert waiter.result().json()["fence"] > released
+
+
+def node_only_etcds_api_overwrites_and_deletes_its_locks(node, client):
+    key = client.call("Lock", name=b"own", lease=grant(client)).key
+    equal(node.ask_settled("PUT", "/kv/" + key.decode(), "x").status, 409)
+    equal(node.ask_settled("POST", "/txn", {"then": [{"put": {"key": key.decode(), "value": ""}}]}).status, 409)
+    equal(node.ask_settled("DELETE", "/kv/?prefix=own/").json()["locks_left"], 1)
+    equal(client.call("DeleteRange", **prefix(b"own/")).deleted, 1)
+    client.call("Put", key=client.call("Lock", name=b"own", lease=grant(client)).key)
+    equal([kv.lease for kv in queue(client, b"own")], [0])
 
 
 def node_waiters_are_not_in_flight(node, client):

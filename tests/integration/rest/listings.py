@@ -70,7 +70,8 @@ def test_other_keys_on_leases_are_no_locks():
         node.put("on-lease", "another value", "?lease=" + lease)
         node.ask_settled("POST", "/txn", {"then": [{"put": {"key": "twice", "value": "", "lease": lease}}] * 2})
         take(node, "former", "lease=" + lease)
-        node.put("former", "", "?ttl=1h")
+        replacement = [{"delete": {"key": "former"}}, {"put": {"key": "former", "value": "", "ttl": "1h"}}]
+        equal(node.ask_settled("POST", "/txn", {"then": replacement}).status, 200)
         take(node, "with-ttl", "ttl=1h&ticket=0123456789abcdef")
         node.put("rewritten", "", "?ttl=1h")
         for _ in range(3):
@@ -89,7 +90,7 @@ def test_pages_limits_and_rights_of_locks():
         lease, long = grant(node), "n" * 4096
         equal(node.ask("GET", "/leases/" + lease).json()["owner"], "root")
         node.put("plain", "")
-        for key in b"\xff", b"\xfe", long, "a/1", "a/0":
+        for key in b"\xff", b"\xfe", long, "a/1", "a/-":
             take(node, key, "lease=" + lease)
         node.put(f"a/0/{int(lease, 16):x}", "", "?lease=" + lease)
         waiters = [f"a/0/w{number:03}" for number in range(105, 0, -1)]
@@ -97,7 +98,7 @@ def test_pages_limits_and_rights_of_locks():
             node.put(key, "")
         locks = pages(node, "locks", "limit=100")
         equal([(lock.get("name") or lock["name_b64"], lock["kind"]) for lock in locks],
-              [("a/0", "dkv"), ("a/0", "etcd"), ("a/1", "dkv"), (long, "dkv"), ("/g==", "dkv"), ("/w==", "dkv")])
+              [("a/-", "dkv"), ("a/0", "etcd"), ("a/1", "dkv"), (long, "dkv"), ("/g==", "dkv"), ("/w==", "dkv")])
         equal((locks[1]["waiter_count"], [waiter["key"] for waiter in locks[1]["waiters"]]), (105, waiters[:100]))
         node.stop()
         cluster.start()

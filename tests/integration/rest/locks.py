@@ -123,10 +123,11 @@ def test_a_ticket_makes_a_repetition_safe():
 def test_an_unlock_deletes_only_the_lock():
     with Cluster(2) as cluster:
         node = cluster.follower()
-        other = node.ask_settled("POST", "/leases", {"ttl": "1h"}).json()["id"]
-        for query, status in ("?lease={lease}", 204), ("", 412), ("?ttl=1h", 412), ("?lease=" + other, 412):
+        for query, status in ("?lease={lease}", 204), ("", 412), ("?ttl=1h", 412):
             for is_repeated in False, True:
                 held = node.ask_settled("POST", "/lock/job?ttl=1h").json()
+                if status == 412:
+                    node.ask_settled("DELETE", "/kv/job")
                 cluster.leader().put("job", "new", query.format(**held))
                 headers = {"Idempotency-Key": f"unlock-{held['fence']}"} if is_repeated else {}
                 equal(node.ask("DELETE", f"/lock/job?fence={held['fence'] + 1}").status, 412)
@@ -134,6 +135,53 @@ def test_an_unlock_deletes_only_the_lock():
                     equal(node.ask("DELETE", f"/lock/job?fence={held['fence']}", None, headers).status, status, query)
                 equal(node.get("job"), b"new" if status == 412 else None)
                 node.ask_settled("DELETE", "/kv/job")
+
+
+def refusal(answer):
+    return answer.status, answer.json()["code"]
+
+
+def test_no_write_takes_a_lock_off_its_lease():
+    with Cluster(2) as cluster:
+        node = cluster.follower()
+        held = cluster.leader().ask_settled("POST", "/lock/job?ttl=1h", "holder").json()
+        equal(refusal(node.ask_settled("PUT", "/kv/job", "x")), (409, "locked"))
+        other = node.ask_settled("POST", "/leases", {"ttl": "1h"}).json()["id"]
+        for query in "ttl=1h", "lease=" + other:
+            equal(refusal(node.ask_settled("PUT", "/kv/job?" + query, "x")), (409, "locked"))
+        equal(refusal(node.ask_settled("POST", "/key", {"job": "x"})), (409, "locked"))
+        puts = [{"put": {"key": "data", "value": "x"}}, {"put": {"key": "job", "value": "x", "ttl": "1h"}}]
+        answer = node.ask_settled("POST", "/txn", {"then": puts})
+        equal((refusal(answer), answer.json()["place"]), ((409, "locked"), "then[1].put.key"))
+        equal((node.get("data"), node.get("job")), (None, b"holder"))
+        for lease in "keep", held["lease"]:
+            node.put("job", lease, "?lease=" + lease)
+        once = "PUT", "/kv/job", "late", {"Idempotency-Key": "once"}
+        equal(refusal(node.ask_settled(*once)), (409, "locked"))
+        release(node, held["fence"])
+        equal(refusal(node.ask_settled(*once)), (409, "locked"))
+
+
+def test_the_delete_of_a_prefix_leaves_locks_and_counts_them():
+    with Cluster(2) as cluster:
+        node = cluster.follower()
+        take(node, "jobs/a"), take(node, "jobs/z")
+        for first in range(0, 10100, 101):
+            puts = [{"put": {"key": f"jobs/m{first + i}", "value": ""}} for i in range(101)]
+            equal(node.ask_settled("POST", "/txn", {"then": puts}).status, 200)
+        answer = node.ask_settled("DELETE", "/kv/?prefix=jobs/").json()
+        equal((answer["deleted"], answer["locks_left"]), (10100, 2))
+        for beside in [], [{"add": {"key": "n", "by": 7}}], [{"get": {"key": "n"}}]:
+            node.put("jobs/ttl", "x", "?ttl=1h")
+            results = node.ask_settled("POST", "/txn", {"then": [{"delete": {"prefix": "jobs/"}}, *beside]}).json()
+            equal(results["results"][0], {"deleted": 1, "locks_left": 2})
+        equal(node.ask("DELETE", "/kv/?prefix=jobs/&locks=keep").status, 400)
+        for bad in {"prefix": "jobs/", "locks": True}, {"key": "jobs/a", "locks": "end"}:
+            equal(node.ask("POST", "/txn", {"then": [{"delete": bad}]}).json()["place"], "then[0].delete.locks")
+        ending = {"then": [{"delete": {"prefix": "jobs/a", "locks": "end"}}]}
+        equal(node.ask_settled("POST", "/txn", ending).json()["results"], [{"deleted": 1}])
+        answer = node.ask_settled("DELETE", "/kv/?prefix=jobs/&locks=end").json()
+        equal((answer["deleted"], "locks_left" in answer), (1, False))
 
 
 def test_a_node_stops_cleanly_with_waiters():

@@ -89,6 +89,10 @@ write_version_9() {
     make_token "deputy-$1" '{"rules":["allow admin *"],"expires":"2200-01-01T00:00:00Z"}'
     as "deputy-$1" 2 POST /access/users -d '{"name":"guest-'"$1"'"}'
     [ "$code" = 204 ] || give_up "a user that expires: $code"
+    must 2 POST "/lock/$1/locks/held?ttl=36500d"
+    as first 2 PUT "/kv/$1/locks/held" -d x
+    must 2 DELETE "/kv/?prefix=$1/locks/"
+    must 2 DELETE "/kv/?prefix=$1/locks/&locks=end"
 }
 
 # Restores a new backup, which drops the key that is written after it.

@@ -77,3 +77,8 @@ check_PROGRAMS += tests/unit/kv/test_add
 tests_unit_kv_test_add_SOURCES = tests/unit/kv/test_add.c tests/unit/kv/txn_rig.h $(kv_rig)
 tests_unit_kv_test_add_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
 tests_unit_kv_test_add_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/kv/test_locks
+tests_unit_kv_test_locks_SOURCES = tests/unit/kv/test_locks.c tests/unit/kv/txn_rig.h $(kv_rig)
+tests_unit_kv_test_locks_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/lib
+tests_unit_kv_test_locks_LDADD = $(UNIT_LIBS)

@@ -104,13 +104,16 @@ static uint64_t key_count(void)
 
 /* --- candidates --- */
 
+/* The TICK that begins the protection of locks precedes the first grant. */
+enum { FIRST_KEY = SOLO_BASE_REVISION + 2 };
+
 static void candidates_lead_in_the_order_of_their_arrival(void **state)
 {
     struct client *first = campaign("e/z"), *second = campaign("e/m"), *third = campaign("e/a");
 
     (void)state;
     assert_int_equal(first->status, DKV_OK);
-    assert_int_equal(first->campaign.create_revision, SOLO_BASE_REVISION + 1);
+    assert_int_equal(first->campaign.create_revision, FIRST_KEY);
     (void)put("e/z", "written again");
     delete_key("e/absent");
     assert_int_equal(second->status, DKV_PENDING);
@@ -211,7 +214,7 @@ static void a_put_with_a_lost_answer_keeps_its_place(void **state)
     lost_answers = 2;
     c = campaign("e/1");
     assert_int_equal(c->status, DKV_OK);
-    assert_int_equal(c->campaign.create_revision, SOLO_BASE_REVISION + 1);
+    assert_int_equal(c->campaign.create_revision, FIRST_KEY);
     assert_int_equal(world.serving->asked[REQUEST_WRITE], 3);
 }
 
@@ -245,7 +248,7 @@ static void a_withdrawal_spares_the_key_of_a_repeated_request(void **state)
     leave(first);
     delete_key("e/1");
     assert_int_equal(repeated->status, DKV_OK);
-    assert_int_equal(repeated->campaign.create_revision, SOLO_BASE_REVISION + 2);
+    assert_int_equal(repeated->campaign.create_revision, FIRST_KEY + 1);
 }
 
 static void a_candidate_keeps_its_key_when_the_node_stops(void **state)

@@ -77,7 +77,8 @@ static bool park(struct service_op *op)
     return rpc_park(rpc_of(op));
 }
 
-static const struct service_front_end front_end = {.credentials = rpc__credentials,
+static const struct service_front_end front_end = {.overwrites_candidates = true,
+                                                   .credentials = rpc__credentials,
                                                    .peer = peer,
                                                    .connection = rpc__connection,
                                                    .is_connected = is_connected,
