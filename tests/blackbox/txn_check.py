@@ -166,6 +166,18 @@ def check_guards(lines, locks, guarded):
             require(txn["answer"]["succeeded"] == is_held, "a condition on a fencing token is wrong", txn)
 
 
+def check_disturbances(disturbances):
+    """Returns how many have met the lock."""
+    met = 0
+    for each in disturbances:
+        answer = each["answer"]
+        require(answer.get("code") in ("locked", "condition_failed") or answer.get("succeeded") is False
+                or answer.get("deleted") == 0, "a put or the delete of a prefix has ended a lock", each)
+        met += answer.get("code") == "locked" or "locks_left" in answer
+    require(met > 0, "no put and no delete has met the lock")
+    return met
+
+
 def check(history, is_complete=False):
     kinds = collections.defaultdict(list)
     sessions = collections.defaultdict(list)
@@ -182,6 +194,7 @@ def check(history, is_complete=False):
     check_real_time(txns, log)
     check_past(kinds["past"], kinds["list"], log)
     check_fences(kinds["lock"], guarded)
+    met = check_disturbances(kinds["disturbance"])
     for lines in sessions.values():
         check_watch(lines, log)
         check_guards(lines, kinds["lock"], guarded)
@@ -190,7 +203,8 @@ def check(history, is_complete=False):
     return (f"{len(txns)} transactions, {sum(txn['replayed'] for txn in txns)} replayed; {len(kinds['past'])} reads "
             f"and {len(kinds['list'])} lists of the past, {len(kinds['compacted'])} compacted; "
             f"{events} events in {len(sessions)} watches; {len(kinds['lock'])} holders of the lock, "
-            f"{sum(not txn['answer']['succeeded'] for txn in guarded)} of whose writes were fenced off")
+            f"{sum(not txn['answer']['succeeded'] for txn in guarded)} of whose writes were fenced off; "
+            f"{met} puts and deletes have left it alone")
 
 
 def middle(history, matches):
@@ -243,9 +257,13 @@ def plant_wrong_previous(history):
         event["previous"] = {"value": "never written", "revision": 1}
 
 
+def plant_deleted_lock(history):
+    middle(history, lambda entry: entry["kind"] == "disturbance")["answer"] = {"deleted": 1}
+
+
 def find_planted(lines):
     plants = [plant_doubled_event, plant_lost_event, plant_wrong_branch, plant_stale_read, plant_former_holder,
-              plant_wrong_past, plant_short_list, plant_wrong_previous]
+              plant_wrong_past, plant_short_list, plant_wrong_previous, plant_deleted_lock]
     for plant in plants:
         history = [json.loads(line) for line in lines]
         plant(history)

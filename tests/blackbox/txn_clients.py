@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Clients that run transactions, hold a lock and watch, and record what they are told.
+"""Clients that run transactions, hold a lock, disturb it and watch, and record what they are told.
 
 usage: txn_clients.py REQUESTS-PER-SECOND HOST:PORT...
 
@@ -180,6 +180,16 @@ class Client:
         record("lock", holder=holder, fence=fence, start=start, end=end, ttl=LOCK_TTL, release=time.monotonic())
         self.ask("DELETE", f"/lock/{LOCK}?fence={fence}")
 
+    def disturb(self):
+        """Writes to the lock if it is held, or deletes a prefix that has no other key."""
+        put = {"if": [{"key": LOCK, "exists": True}], "then": [{"put": {"key": LOCK, "value": "data"}}]}
+        request = random.choice([("PUT", f"/kv/{LOCK}", "data", {"If-Match": "*"}),
+                                 ("PUT", f"/kv/{LOCK}?ttl=1h", "data", {"If-Match": "*"}),
+                                 ("POST", "/txn", json.dumps(put)), ("DELETE", f"/kv/?prefix={LOCK[:-1]}")])
+        status, _, text = self.ask(*request)
+        if status != 0:
+            record("disturbance", request=request, status=status, answer=json.loads(text or "{}"))
+
 
 class Watcher(Client):
     """Resumes on another node after each end. A session lasts until no node has its position."""
@@ -253,6 +263,7 @@ def main():
     steps = [Client(servers, pause).write for _ in range(WRITERS)]
     steps += [Client(servers, pause).hold for _ in range(HOLDERS)]
     steps += [Watcher(servers, pause).watch for _ in range(WATCHERS)]
+    steps.append(Client(servers, pause).disturb)
     steps.append(Replayer(servers, pause).replay)
     has_worked = run_until_ended(steps)
     # A write that took effect twice, or without an answer, would show in this last read.

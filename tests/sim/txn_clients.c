@@ -256,6 +256,19 @@ static void fill_plain(struct builder *b, struct kv_plain_txn *plain)
         kv_plain_txn_make_add(plain, any_addition(b));
 }
 
+/* The other requests then write to this lock, and delete ranges around it. */
+static void fill_lock(struct builder *b, struct kv_txn_block *block)
+{
+    struct dkv_slice key = any_key(b);
+
+    b->conditions[0] = kv_condition_lock_is_free(key);
+    b->ops[0] = kv_grant_for_key(b->request->number, any_ttl_ms(b));
+    b->ops[1] = (struct kv_txn_op){
+        .kind = KV_TXN_PUT, .range.key = key, .value = any_value(b), .lease = b->request->number};
+    *block = (struct kv_txn_block){
+        .conditions = b->conditions, .condition_count = 1, .then_ops = b->ops, .then_count = 2};
+}
+
 static struct blob *encode(const struct kv_txn *txn)
 {
     struct blob *command = NULL;
@@ -269,6 +282,8 @@ static struct blob *encode_range_delete(struct builder *b)
 {
     struct kv_txn_op op = {.kind = KV_TXN_DELETE, .flags = below(b, 2) == 0 ? KV_DELETE_STEP : 0};
 
+    if (below(b, 4) == 0)
+        op.flags |= KV_DELETE_ENDS_LOCKS;
     do
         op.range = any_range(b);
     while (op.range.kind == KV_RANGE_KEY);
@@ -295,6 +310,8 @@ struct blob *txn_encode(const struct txn_request *request)
     }
     if (dice <= 8)
         fill_plain(&b, &plain);
+    else if (dice == 9)
+        fill_lock(&b, &plain.txn.block);
     else
         fill_block(&b, &plain.txn.block);
     add_caller(&b, &plain.txn);

@@ -212,7 +212,8 @@ bool changes_is_from_service(const struct kv_command *command)
     bool has_long_name;
 
     if (command->op < KV_OP_TXN)
-        return kv_key_is_own(command->key) || *(const char *)command->key.data == 'd';
+        return kv_key_is_own(command->key) ||
+               strchr("dl", *(const char *)command->key.data) != NULL;
     if (command->op != KV_OP_TXN || kv_txn_decode(command->payload, &txn) != DKV_OK)
         return false;
     has_long_name = txn->caller.len > 1;

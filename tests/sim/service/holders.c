@@ -1,11 +1,15 @@
 /* Lockers and candidates.  They acquire, keep their lease alive, and release or vanish.
  *
+ * Some lockers ask as etcd's clients do, for the same names.  Between their turns, lockers write to
+ * the locks of others and delete the prefix of all locks.
+ *
  * A client relies on its lock for as long as its lease was promised to live, by the fastest clock.
  * Only a restore may break that promise. */
 #include <stdio.h>
 
 #include "../model.h"
 #include "actors.h"
+#include "service/keys.h"
 #include "service/lock/election.h"
 #include "service/lock/lock.h"
 #include "service/txn/leases.h"
@@ -13,7 +17,7 @@
 enum { ELECTION = LOCKS, LOOK_US = 100 * 1000, LONG_WAIT_MS = 60 * 1000 };
 
 enum phase { PHASE_IDLE, PHASE_GRANTING, PHASE_ACQUIRING, PHASE_HOLDING, PHASE_RELEASING };
-enum way { WAY_OWN_LEASE, WAY_TTL, WAY_TICKET, WAY_IDEMPOTENT };
+enum way { WAY_OWN_LEASE, WAY_TTL, WAY_TICKET, WAY_CANDIDATE, WAY_IDEMPOTENT };
 
 /* What a client knows of one acquisition. */
 struct claim {
@@ -21,6 +25,7 @@ struct claim {
     uint32_t what; /* the number of a lock, or ELECTION */
     enum way way;
     char key[KEY_NAME_SIZE], ticket[KEY_NAME_SIZE];
+    char prefix[sizeof("l/0/")]; /* of a candidate; empty for others */
     uint64_t lease, ttl_ms, fence;
     uint64_t since, asked_us; /* of its first request */
     uint64_t promised_us;     /* by model_now_us */
@@ -32,6 +37,7 @@ struct holder_call {
     struct service_lock lock;
     struct service_campaign campaign;
     struct service_lease lease;
+    struct service_delete removal;
 };
 
 struct holder {
@@ -63,9 +69,19 @@ static bool relies(const struct holder *h)
            !changes_have_restore(w, h->claim.since, NEVER);
 }
 
+static bool is_candidate(const struct claim *claim)
+{
+    return claim->prefix[0] != '\0';
+}
+
+static bool has_own_lease(const struct claim *claim)
+{
+    return claim->way == WAY_OWN_LEASE || claim->way == WAY_CANDIDATE;
+}
+
 static struct kv_range keys_of(const struct claim *claim)
 {
-    return claim->what == ELECTION ? prefix_range("e/") : key_range(claim->key);
+    return is_candidate(claim) ? prefix_range(claim->prefix) : key_range(claim->key);
 }
 
 static void check_alone(const struct holder *h, uint32_t node)
@@ -115,7 +131,7 @@ static void check_acquired(const struct holder_call *c, uint64_t revision)
                    "\"%s\" with %llu",
                    c->call.actor->name, claim->key, U(claim->fence), U(revision), owner.name,
                    U(owner.created));
-    if (claim->what == ELECTION)
+    if (is_candidate(claim))
         call_check_rights(&c->call, service_newest_revision(c->call.op.service), "the leadership");
     else if (claim->fence > c->call.since && claim->way == WAY_TTL)
         call_check_write_rights(&c->call, claim->fence, "a lock");
@@ -130,6 +146,7 @@ static void fini(struct call *call)
     service_lock_fini(&c->lock);
     service_campaign_fini(&c->campaign);
     service_lease_fini(&c->lease);
+    service_txn_fini(&c->removal.step);
 }
 
 /* False: the client no longer waits for it. */
@@ -154,6 +171,9 @@ static void on_granted(struct service_op *op, int status)
         h->claim.lease = h->actor.lease = c->lease.id;
         h->claim.promised_us = c->call.asked_us + 1000 * h->claim.ttl_ms;
         h->phase = PHASE_ACQUIRING;
+        if (h->claim.way == WAY_CANDIDATE)
+            (void)snprintf(h->claim.key, sizeof(h->claim.key), "%s%llx", h->claim.prefix,
+                           U(c->lease.id));
     }
     service_op_close(op);
 }
@@ -180,7 +200,7 @@ static void begin_to_hold(struct holder *h, const struct holder_call *c)
 
     h->claim.fence = c->claim.fence;
     h->claim.lease = h->actor.lease = c->claim.lease;
-    if (h->claim.way != WAY_OWN_LEASE)
+    if (!has_own_lease(&h->claim))
         h->claim.promised_us = h->claim.asked_us + 1000 * h->claim.ttl_ms;
     h->phase = PHASE_HOLDING;
     h->releases_us = w->now_us + world_chance(w, actor_dares(&h->actor, 8) ? 4000000 : 300000);
@@ -202,9 +222,10 @@ static void after_failure(struct holder *h, int status)
 static void on_acquired(struct service_op *op, int status)
 {
     struct holder_call *c = call_of(op);
-    bool is_lock = c->claim.what != ELECTION;
+    bool is_lock = !is_candidate(&c->claim);
 
     status = call_answer(&c->call, is_lock ? "lock answered" : "campaign answered", status);
+    c->call.actor->world->judged[JUDGED_NAMES_TAKEN] += status == SERVICE_ENAME_TAKEN;
     if (status == DKV_OK) {
         c->claim.fence = is_lock ? c->lock.fence : c->campaign.create_revision;
         c->claim.lease = is_lock ? c->lock.lease : c->claim.lease;
@@ -233,7 +254,63 @@ static void on_released(struct service_op *op, int status)
     service_op_close(op);
 }
 
+/* The key exists only as a lock, so the put must never succeed. */
+static void on_put(struct service_op *op, int status)
+{
+    struct holder_call *c = call_of(op);
+    struct world *w = c->call.actor->world;
+
+    status = call_answer(&c->call, "put on a lock answered", status);
+    if (status == DKV_OK && kv_result_outcome(service_write_result(op)) != KV_OUTCOME_CONDITION)
+        world_fail(w, c->call.node->number, "S-4: a put has taken %s off its lease", c->claim.key);
+    w->judged[JUDGED_REFUSED_PUTS] += status == SERVICE_ELOCK_HELD;
+    (void)take_call(c);
+    service_op_close(op);
+}
+
+static void on_deleted(struct service_op *op, int status)
+{
+    struct holder_call *c = call_of(op);
+    struct world *w = c->call.actor->world;
+
+    if (call_answer(&c->call, "delete of all locks answered", status) == DKV_OK &&
+        c->removal.deleted > 0)
+        world_fail(w, c->call.node->number, "S-4: the delete of a prefix has ended a lock");
+    w->judged[JUDGED_LOCKS_LEFT] += c->removal.locks_left;
+    (void)take_call(c);
+    service_op_close(op);
+}
+
 /* --- requests --- */
+
+static void start_put(struct holder_call *c)
+{
+    struct world *w = c->call.actor->world;
+    const struct kv_range locks = prefix_range("l/");
+    struct key_state held = changes_oldest_at(w, &locks, NEVER);
+    struct kv_command put = {.op = KV_OP_PUT, .flags = KV_IF_EXISTS, .value = slice_of("data")};
+    int status;
+
+    (void)snprintf(c->claim.key, sizeof(c->claim.key), "%s",
+                   held.revision != 0 ? held.name : "l/0");
+    put.key = slice_of(c->claim.key);
+    c->call.op.is_write = true;
+    status = service_authorize(&c->call.op, ACCESS_WRITE, put.key);
+    if (status == DKV_OK)
+        service_write(&c->call.op, &put, on_put);
+    else
+        on_put(&c->call.op, status);
+}
+
+/* A node protects candidates from a range only once it has applied an entry of their version. */
+static void start_delete(struct holder_call *c)
+{
+    c->removal.range = prefix_range("l/");
+    if (c->call.node->host->serving.header.protects_locks)
+        service_delete_range(&c->call.op, &c->removal, on_deleted);
+    else
+        start_put(c);
+}
 
 static void start_lock(struct holder_call *c)
 {
@@ -258,7 +335,7 @@ static void start_lock(struct holder_call *c)
 
 static void start_campaign(struct holder_call *c)
 {
-    c->campaign = (struct service_campaign){.prefix = slice_of("e/"),
+    c->campaign = (struct service_campaign){.prefix = slice_of(c->claim.prefix),
                                             .key = slice_of(c->claim.key),
                                             .value = slice_of(c->call.actor->name),
                                             .lease = c->claim.lease};
@@ -280,7 +357,7 @@ static void start_renewal(struct holder_call *c)
 
 static void start_release(struct holder_call *c)
 {
-    if (c->claim.what == ELECTION || world_chance(c->call.actor->world, 4) == 0) {
+    if (is_candidate(&c->claim) || world_chance(c->call.actor->world, 4) == 0) {
         c->lease.id = c->claim.lease;
         service_lease_revoke(&c->call.op, &c->lease, on_released);
         return;
@@ -318,7 +395,7 @@ static void leave(struct holder *h)
     if (h->phase != PHASE_ACQUIRING)
         return;
     after_failure(h, h->is_lease_gone ? SERVICE_ENO_LEASE : SERVICE_EGONE);
-    if (c->claim.what == ELECTION)
+    if (is_candidate(&c->claim))
         service_campaign_abandon(&c->campaign);
     else
         service_lock_abandon(&c->lock);
@@ -336,6 +413,7 @@ static void choose_claim(struct holder *h)
 
     *claim = (struct claim){.number = number,
                             .what = ELECTION,
+                            .prefix = "e/",
                             .ttl_ms = 1000 + world_chance(w, 2000),
                             .since = changes_revision(w),
                             .asked_us = model_now_us(w)};
@@ -347,8 +425,12 @@ static void choose_claim(struct holder *h)
         if (!world_has_few_deadlines(w) && actor_dares(a, 8))
             claim->way = WAY_IDEMPOTENT;
         (void)snprintf(claim->key, sizeof(claim->key), "l/%u", claim->what);
+        (void)snprintf(claim->prefix, sizeof(claim->prefix), "%s",
+                       claim->way != WAY_CANDIDATE ? ""
+                       : claim->what == 0          ? "l/0/"
+                                                   : "l/1/");
     }
-    h->phase = claim->way == WAY_OWN_LEASE ? PHASE_GRANTING : PHASE_ACQUIRING;
+    h->phase = has_own_lease(claim) ? PHASE_GRANTING : PHASE_ACQUIRING;
     h->is_lease_gone = false;
     h->renews_us = w->now_us + 1000 * claim->ttl_ms / 3;
 }
@@ -365,11 +447,14 @@ static void act(struct actor *a)
     struct world *w = a->world;
 
     actor_wake(a, LOOK_US / 2 + world_chance(w, LOOK_US));
-    if (h->phase == PHASE_IDLE) {
+    if (h->phase == PHASE_IDLE && h->call == NULL) {
         a->is_done = h->has_had_turn && actor_may_leave(a);
-        if (a->is_done || world_chance(w, 4) != 0)
+        if (a->is_done)
             return;
-        choose_claim(h);
+        if (world_chance(w, 4) == 0)
+            choose_claim(h);
+        else if (a->role == &locker_role && world_chance(w, 4) == 0)
+            ask(h, world_chance(w, 2) == 0 ? start_put : start_delete);
     }
     if (h->phase == PHASE_HOLDING && (w->now_us >= h->releases_us || h->is_lease_gone))
         stop_holding(h);
@@ -384,7 +469,7 @@ static void act(struct actor *a)
     } else if (h->phase == PHASE_GRANTING) {
         ask(h, start_grant);
     } else if (h->phase == PHASE_ACQUIRING) {
-        ask(h, h->claim.what == ELECTION ? start_campaign : start_lock);
+        ask(h, is_candidate(&h->claim) ? start_campaign : start_lock);
     } else if (h->phase == PHASE_RELEASING) {
         ask(h, start_release);
     }
