@@ -14,6 +14,7 @@ type PastQuery = { after?: string, by?: string };
 type PastChange = Change & PastWriter &
   { revision: number, previous: number, time?: string, late?: boolean };
 type PastEntry = Entry & { mayBeLock: boolean };
+type Removed = { deleted: number, locksLeft: number };
 type PastPage = { changes: PastChange[], next?: string, oldest: number, unknownWriters: number };
 type DiffLine = { sign: string, text: string };
 type Right = 'read' | 'write' | 'list' | 'admin' | 'backup';

@@ -56,11 +56,11 @@ const struct command commands[] = {
                 "--ttl.",
      .example = "dkvctl touch sessions/abc"},
     {.name = "del", .operands = "[KEY]", .run = run_del,
-     .flags = FLAGS(FLAG_PREFIX, FLAG_FROM, FLAG_TO, FLAG_ALL, FLAG_IF_REVISION),
+     .flags = FLAGS(FLAG_PREFIX, FLAG_FROM, FLAG_TO, FLAG_ALL, FLAG_END_LOCKS, FLAG_IF_REVISION),
      .summary = "Delete a key, or all keys of a prefix or range",
      .details = "With --prefix, --from or --to, KEY is a prefix, and it deletes what list shows. "
-                "It counts those keys and asks first. Deleting more than 10,000 keys "
-                "or 32 MiB takes several revisions.",
+                "It counts those keys and asks first. It leaves held locks, and says how many. "
+                "Deleting more than 10,000 keys or 32 MiB takes several revisions.",
      .example = "dkvctl del --prefix cache/"},
     {.name = "list", .operands = "[PREFIX]", .run = run_list,
      .flags = FLAGS(FLAG_VALUES, FLAG_SEPARATOR, FLAG_FROM, FLAG_TO, FLAG_REVERSE, FLAG_LIMIT,

@@ -15,7 +15,8 @@ static int refuse_leased_keys(struct client *client, const struct records *recor
         return exit;
     return say_error(CTL_CONDITION,
                      "%s: line %" PRIu64 ": the cluster has this key as a lock or with a lease; "
-                     "remove such keys from the file, or add --leased to make them permanent",
+                     "remove such keys from the file, or add --leased to make all but locks "
+                     "permanent",
                      records->name, leased.line);
 }
 

@@ -43,6 +43,9 @@ static void print_results(const struct ctl *ctl, const json_t *results)
             grid_add_text(&grid, "added");
         else if (is_append)
             grid_add_text(&grid, "appended");
+        else if (field_exists(result, "locks_left"))
+            grid_add(&grid, "deleted %" PRIu64 ", locks left %" PRIu64,
+                     field_u64(result, "deleted"), field_u64(result, "locks_left"));
         else if (field_exists(result, "deleted"))
             grid_add(&grid, "deleted %" PRIu64, field_u64(result, "deleted"));
         else if (field_exists(result, "lease"))

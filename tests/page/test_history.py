@@ -103,7 +103,7 @@ def test_a_restore_neither_gives_nor_takes_a_lock(browser, cluster):
     lease = node.ask_settled("POST", "/leases", {"ttl": "1h"}).json()["id"]
     node.put("jobs/held", "plain")
     node.ask_settled("POST", "/lock/jobs/released?lease=" + lease, "former")
-    transact(node, {"delete": {"prefix": "jobs/"}})
+    transact(node, {"delete": {"prefix": "jobs/", "locks": "end"}})
     node.ask_settled("POST", "/lock/jobs/held?lease=" + lease, "holder")
     browser.open(node, "keys/jobs/")
     browser.click("#deleted summary")
@@ -117,7 +117,7 @@ def test_a_restore_neither_gives_nor_takes_a_lock(browser, cluster):
     browser.expect("#diff ins", "plain")
     browser.click("#restore-value")
     browser.confirm("Restore this value?")
-    browser.expect("#dialog-error", "could hand a lock")
+    browser.expect("#dialog-error", "the key is a held lock")
     equal([node.get("jobs/released"), node.get("jobs/held")], [None, b"holder"])
     node.ask_settled("DELETE", "/leases/" + lease)
-    return "/leases/.* status of 404"
+    return "/leases/.* status of 404|/txn .* status of 409"

@@ -191,6 +191,22 @@ def test_a_prefix_is_deleted_after_a_count(browser, cluster):
     equal(node.ask_settled("GET", "/kv/?prefix=old&keys=1").json()["keys"], ["old/uncounted", "older"])
 
 
+def test_the_delete_of_a_prefix_ends_locks_only_on_request(browser, cluster):
+    node = cluster.nodes[0]
+    node.put("jobs/" + "x" * 4091, "x")
+    equal(node.ask_settled("POST", "/lock/jobs/report?ttl=1h").status, 200)
+    browser.open(node, "keys/jobs/")
+    browser.click("#delete-prefix")
+    browser.complete("Delete 2 keys?")
+    browser.expect("#toast", "Deleted 1 key, and left 1 held lock.")
+    browser.open(node, "keys/jobs/")
+    browser.click("#delete-prefix")
+    browser.click("#delete-locks option[value=end]")
+    browser.complete("Delete 1 key?")
+    browser.expect("#toast", "Deleted 1 key.")
+    equal(node.get("jobs/report"), None)
+
+
 def test_a_prefix_that_is_too_large_to_undo_says_so(browser, _):
     with Cluster(1, conf="[history]\ndisk_size = 1MiB\n") as cluster:
         for key in "large/1", "large/2":

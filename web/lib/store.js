@@ -5,6 +5,7 @@ import { consistency } from './monitor.js';
 
 const EMPTY_PAGES_MAX = 20;
 const EXPIRY_TIMEOUT_MS = 5000;
+const KEY_BYTES_MAX = 4096;
 const PAGE_KEYS_MAX = 1000;
 // Every cluster takes so many operations in a transaction.
 const TXN_OPS_MAX = 128;
@@ -120,32 +121,41 @@ export async function keysBelow(prefix) {
   return keys;
 }
 
-/** @param {Key[]} keys @returns {Promise<number>} how many of them existed */
-async function removeBatch(keys) {
-  const body = { then: keys.map(key => ({ delete: { key_b64: btoa(key) } })) };
+/** A range of one key, whose delete leaves a held lock. @param {Key} key */
+const rangeOf = key => key.length < KEY_BYTES_MAX ?
+  { from_b64: btoa(key), to_b64: btoa(`${key}\0`) } : { prefix_b64: btoa(key) };
+
+/** @param {Key[]} keys @param {boolean} endsLocks @param {Removed} total which it adds to */
+async function removeBatch(keys, endsLocks, total) {
+  const then = keys.map(key => ({ delete: endsLocks ? { key_b64: btoa(key) } : rangeOf(key) }));
   try {
-    const { results } = await api.json('txn', { method: 'POST', body });
-    return results ? results.filter((/** @type {any} */ r) => r.deleted).length : keys.length;
+    const { results } = await api.json('txn', { method: 'POST', body: { then } });
+    for (const result of results || [{ deleted: keys.length }]) {
+      total.deleted += result.deleted;
+      total.locksLeft += result.locks_left || 0;
+    }
   } catch (error) {
     if (api.codeOf(error) !== 'too_many_changes' || keys.length === 1) throw error;
     const half = keys.length >> 1;
-    return await removeBatch(keys.slice(0, half)) + await removeBatch(keys.slice(half));
+    await removeBatch(keys.slice(0, half), endsLocks, total);
+    await removeBatch(keys.slice(half), endsLocks, total);
   }
 }
 
 /**
- * Deletes by name, because a delete by prefix would include keys that nobody has counted.
- * @param {Key[]} keys @returns {Promise<number>} how many were deleted
+ * Deletes key by key, because a delete by prefix would include keys that nobody has counted.
+ * @param {Key[]} keys @param {boolean} endsLocks @returns {Promise<Removed>}
  */
-export async function removeKeys(keys) {
-  let deleted = 0;
+export async function removeKeys(keys, endsLocks) {
+  const total = { deleted: 0, locksLeft: 0 };
   for (let at = 0; at < keys.length; at += TXN_OPS_MAX) {
-    deleted += await removeBatch(keys.slice(at, at + TXN_OPS_MAX)).catch(error => {
-      if (deleted > 0) error.message += ` At least ${deleted} of the keys are deleted already.`;
+    await removeBatch(keys.slice(at, at + TXN_OPS_MAX), endsLocks, total).catch(error => {
+      if (total.deleted > 0)
+        error.message += ` At least ${total.deleted} of the keys are deleted already.`;
       throw error;
     });
   }
-  return deleted;
+  return total;
 }
 
 /** @param {Key} key which needs only the right to list */
@@ -187,9 +197,6 @@ async function changeAt(key, revision) {
 
 /** @param {{lease?: string, lock?: boolean}} record of the history */
 const mayBeLock = ({ lease, lock }) => Boolean(lease) && lock !== false;
-
-/** @param {Key} key @param {number} revision that has written it */
-export const mayBeLockAt = async (key, revision) => mayBeLock(await changeAt(key, revision));
 
 /** @param {PastChange} change @returns {Promise<PastEntry>} what its key had before */
 export async function replacedBy({ key, revision }) {

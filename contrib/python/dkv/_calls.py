@@ -4,7 +4,7 @@ from __future__ import annotations
 from typing import Any, Iterable
 
 from ._base_client import BaseClient
-from ._data import Item, Seconds, bounds, duration, path_of, text_of, to_bytes, whole
+from ._data import Deleted, Item, Seconds, bounds, duration, path_of, text_of, to_bytes, whole
 from ._errors import Error
 from ._request import Kind, Reply, Request, expires_in_of
 from ._retry import call, find
@@ -89,34 +89,39 @@ async def delete(self: BaseClient, key: str, *, if_revision: int | None = None, 
     return await find(self._transport, request, await self._transport.deadline(timeout)) is not None
 
 
-async def delete_prefix(self: BaseClient, prefix: str, *, timeout: Seconds | None = None) -> int:
+async def delete_prefix(self: BaseClient, prefix: str, *, end_locks: bool = False,
+                        timeout: Seconds | None = None) -> Deleted:
     """Deletes the keys with a prefix, which must not be empty, and returns their number.
 
+    Held locks stay unless `end_locks` is true, and `locks_left` of the result counts them.
     A delete that needs several revisions takes no idempotency key, so it is not retried once it may have begun.
     """
-    return await delete_keys(self, {"prefix": prefix}, timeout)
+    return await delete_keys(self, {"prefix": prefix}, end_locks, timeout)
 
 
 async def delete_range(self: BaseClient, prefix: str = "", *, start: str | None = None, end: str | None = None,
-                       timeout: Seconds | None = None) -> int:
+                       end_locks: bool = False, timeout: Seconds | None = None) -> Deleted:
     """Deletes the keys that `list` would read, as `delete_prefix` does, and returns their number.
 
     It needs a bound, which must not be empty. Without a prefix it needs both.
     """
     if start is None and end is None:
         raise ValueError("start and end are both None; to delete all keys with a prefix, use delete_prefix")
-    return await delete_keys(self, {"prefix": prefix, "from": start, "to": end}, timeout)
+    return await delete_keys(self, {"prefix": prefix, "from": start, "to": end}, end_locks, timeout)
 
 
-async def delete_keys(self: BaseClient, query: dict[str, Any], timeout: Seconds | None) -> int:
-    deadline = await self._transport.deadline(timeout)
+async def delete_keys(self: BaseClient, query: dict[str, Any], end_locks: bool, timeout: Seconds | None) -> Deleted:
+    deadline, query = await self._transport.deadline(timeout), query | {"locks": "end" if end_locks else None}
     try:
         reply = await call(self._transport, Request(Kind.WRITE, "DELETE", "/kv/", query), deadline)
     except Error as error:
         if error.code != "too_many_changes":
             raise
         reply = await call(self._transport, Request(Kind.UNREPEATABLE, "DELETE", "/kv/", query), deadline)
-    return int(reply.json()["deleted"])
+    answer = reply.json()
+    deleted = Deleted(answer["deleted"])
+    deleted.locks_left = answer.get("locks_left", 0)
+    return deleted
 
 
 async def txn(self: BaseClient, conditions: Iterable[Condition], then: Iterable[Operation],

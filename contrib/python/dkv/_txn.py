@@ -20,12 +20,14 @@ class Result:
     """What one operation has read or deleted. With `has_more`, a get has left out further keys.
 
     `value` is the new number of an add, and `key` is the new key of an append.
+    `locks_left` counts the held locks that a delete has left.
     """
     items: list[Item]
     has_more: bool
     deleted: int
     value: int | None = None
     key: str | None = None
+    locks_left: int = 0
 
 
 @dataclass(frozen=True)
@@ -47,7 +49,7 @@ def request_of(conditions: list[Condition], then: list[Operation], otherwise: li
 def result_of(answer: dict[str, Any]) -> TxnResult:
     results = None if answer["results"] is None else [
         Result(items_of(each), has_next(each), each.get("deleted", 0), int(each["value"]) if "value" in each else None,
-               text_of(each, "key") if "key" in each or "key_b64" in each else None)
+               text_of(each, "key") if "key" in each or "key_b64" in each else None, each.get("locks_left", 0))
         for each in answer["results"]]
     return TxnResult(answer["succeeded"], answer["revision"], results)
 
@@ -103,6 +105,10 @@ def get(key: str | None = None, *, prefix: str | None = None, start: str | None 
 
 
 def delete(key: str | None = None, *, prefix: str | None = None, start: str | None = None,
-           end: str | None = None) -> Operation:
-    """An operation for txn that deletes a key, or the keys with a prefix, from `start` and before `end`."""
-    return Operation({"delete": encode(key=key, prefix=prefix, **{"from": start, "to": end})})
+           end: str | None = None, end_locks: bool = False) -> Operation:
+    """An operation for txn that deletes a key, or the keys with a prefix, from `start` and before `end`.
+
+    Among several keys it leaves the held locks, unless `end_locks` is true.
+    """
+    locks = "end" if end_locks else None
+    return Operation({"delete": encode(key=key, prefix=prefix, locks=locks, **{"from": start, "to": end})})

@@ -129,6 +129,21 @@ def test_ranges_agree_with_a_sorted_list():
         client.list(limit=-1)
 
 
+def test_a_held_lock_ends_only_on_request():
+    client.put("held/data", "x")
+    for name in "abc":
+        equal(node.ask_settled("POST", f"/lock/held/{name}?ttl=1h").status, 200)
+    with raises(dkv.Locked, "held lock"):
+        client.put("held/a", "x")
+    deleted = client.delete_prefix("held/")
+    equal((deleted, deleted.locks_left), (1, 3))
+    results = client.txn([], [dkv.delete(prefix="held/a", end_locks=True), dkv.delete(prefix="held/")]).results
+    equal([(result.deleted, result.locks_left) for result in results], [(1, 0), (0, 2)])
+    equal(client.delete_range("held/", end="held/c", end_locks=True), 1)
+    deleted = client.delete_prefix("held/", end_locks=True)
+    equal((deleted, deleted.locks_left), (1, 0))
+
+
 def test_get_many_reads_one_revision_while_the_keys_change():
     keys = [f"g/{number:03}" for number in range(300)] + ["g/\tetcd's"]
     fill(keys[:290])

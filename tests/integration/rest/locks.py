@@ -184,6 +184,21 @@ def test_the_delete_of_a_prefix_leaves_locks_and_counts_them():
         equal((answer["deleted"], "locks_left" in answer), (1, False))
 
 
+def test_dkvctl_ends_locks_only_on_request():
+    with Cluster(1) as cluster:
+        node = cluster.leader()
+        take(node, "jobs/a"), take(node, "jobs/b"), node.put("jobs/data", "x")
+        assert "held lock" in dkvctl.run([node], "put", "jobs/a", "x", code=4).stderr
+        for command in "import", "apply":
+            words = command, "--yes", "--leased", "--prefix", "jobs/", "-"
+            assert "held lock" in dkvctl.run([node], *words, stdin="a=1", code=4).stderr
+        said = dkvctl.run([node], "del", "--yes", "--prefix", "jobs/").stderr
+        assert "Deleted 1 key." in said and "Left 2 held locks" in said and "To undo" in said, said
+        dkvctl.run([node], "del", "--end-locks", "jobs/a", code=2)
+        dkvctl.run([node], "del", "--yes", "--end-locks", "--from", "jobs/a", "--to", "jobs/b")
+        equal(node.ask_settled("GET", "/kv/?keys=1").json()["keys"], ["jobs/b"])
+
+
 def test_a_node_stops_cleanly_with_waiters():
     with Cluster(1, conf=CONF) as cluster:
         node = cluster.leader()

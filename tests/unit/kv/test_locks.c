@@ -4,16 +4,23 @@
 
 enum { HOLDER = 0xa1, OTHER = 0xb2 };
 
-static void protect(struct rig *rig)
+static void use_version(struct rig *rig, unsigned version)
 {
     struct blob *tick = kv_tick_encode(0);
 
-    kv_command_require_version(tick, KV_SINCE_PROTECTED_LOCKS);
+    kv_command_require_version(tick, version);
     (void)rig_run(rig, tick);
 }
 
+static void protect(struct rig *rig)
+{
+    use_version(rig, KV_SINCE_PROTECTED_LOCKS);
+}
+
+/* Locks get their mark from version 5 on. */
 static void grant_both(struct rig *rig)
 {
+    use_version(rig, KV_SINCE_TIMES);
     assert_outcome(rig, encode_txn(TXN(grant(HOLDER), grant(OTHER))), KV_OUTCOME_SUCCEEDED, 0);
 }
 
@@ -23,8 +30,9 @@ static void take(struct rig *rig, const char *name, unsigned outcome)
     const struct kv_txn_op op = put(name, "held", HOLDER);
     const struct kv_txn txn = {
         .block = {.conditions = &is_free, .condition_count = 1, .then_ops = &op, .then_count = 1}};
+    struct kv_result result = rig_run(rig, encode_txn(&txn));
 
-    assert_outcome(rig, encode_txn(&txn), outcome, 0);
+    assert_int_equal(kv_result_outcome(&result), outcome);
 }
 
 static void run_op(struct rig *rig, struct kv_txn_op op, unsigned outcome)
@@ -47,6 +55,7 @@ static void assert_deletes(struct rig *rig, struct kv_txn_op op, uint32_t txn_fl
 static void test_entries_before_version_9_end_locks_as_they_did(void **state)
 {
     struct rig *rig = *state;
+    struct kv_record record;
 
     grant_both(rig);
     take(rig, "a", KV_OUTCOME_SUCCEEDED);
@@ -55,6 +64,9 @@ static void test_entries_before_version_9_end_locks_as_they_did(void **state)
     take(rig, "b", KV_OUTCOME_SUCCEEDED);
     assert_outcome(rig, plain_put(text("a"), text("x")), KV_OUTCOME_REPLACED, 0);
     assert_deletes(rig, delete_prefix("b", 0), 0, 2, 0);
+    take(rig, "c", KV_OUTCOME_SUCCEEDED);
+    run_op(rig, put("c", "", OTHER), KV_OUTCOME_SUCCEEDED);
+    assert_true(rig_find(rig, text("c"), &record) && !record.is_lock);
 }
 
 static void test_a_put_keeps_a_lock_on_its_lease(void **state)

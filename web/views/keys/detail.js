@@ -3,8 +3,8 @@ import * as api from '../../lib/api.js';
 import { escapeKey } from '../../lib/bytes.js';
 import { ask, toast } from '../../lib/dialog.js';
 import {
-  button, empty, facts, failure, fill, h, keyText, messageOf, notice, patch, revisionText,
-  saveFile,
+  button, empty, facts, failure, field, fill, h, keyText, messageOf, notice, patch, revisionText,
+  saveFile, select,
 } from '../../lib/dom.js';
 import { clock, duration, exact, plural, size } from '../../lib/format.js';
 import { every } from '../../lib/poll.js';
@@ -201,11 +201,17 @@ async function undoNote(prefix) {
 /** @param {Key} prefix @param {Key[]} keys @param {HTMLElement} note */
 function deletePrefix(prefix, keys, note) {
   const label = `Delete ${plural(keys.length, 'key')}`;
+  const locks = select('delete-locks', [['', 'Leave them'], ['end', 'End them']]);
   return ask({
     title: `${label}?`, confirm: label, isDangerous: true,
     body: [h('p', {}, 'The keys that begin with ', keyText(prefix), ' will be deleted, except ',
-      'those created since this count.'), note],
-    action: async () => toast(`Deleted ${plural(await store.removeKeys(keys), 'key')}.`),
+      'those created since this count.'), note,
+    field('Held locks', locks, 'Others can take an ended lock before its holder knows.')],
+    async action() {
+      const { deleted, locksLeft } = await store.removeKeys(keys, locks.value === 'end');
+      const left = locksLeft > 0 ? `, and left ${plural(locksLeft, 'held lock')}` : '';
+      toast(`Deleted ${plural(deleted, 'key')}${left}.`);
+    },
   });
 }
 

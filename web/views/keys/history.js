@@ -93,8 +93,7 @@ function restore(key, earlier, present) {
     Boolean(lease || (present && present.lease)) && notice('warn',
       'Clients such as Patroni use a key on a lease as a lock. Restore it only if it is none.')],
     async action() {
-      if (earlier.mayBeLock || (present && present.lease && await store.mayBeLockAt(key, revision)))
-        throw new Error('Not restored: that could hand a lock to somebody, or take one away.');
+      if (earlier.mayBeLock) throw new Error('Not restored: that could hand a lock to somebody.');
       const isDone = await store.put(key, revision, earlier.value, { lease }).catch(error => {
         if (codeOf(error) !== 'lease_not_found') throw error;
         lease = undefined;
