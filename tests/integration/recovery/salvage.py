@@ -172,6 +172,19 @@ def test_each_write_that_depends_on_a_lost_lease_or_idempotency_key_is_named() -
         assert "records after" not in report, report
 
 
+def test_keys_that_lose_their_queue_of_deadlines_still_expire() -> None:
+    with filled() as node:
+        node.put("first", "x", "?ttl=1h")
+        txn(node, then=[put(f"code/{i}", ttl="10s") for i in range(100)])
+        begin_tail(node)
+        node.kill()
+        overwrite(node, DATA, b"o\0t\0\0")
+        report = recover(node)
+        assert "doubtful" not in report, report
+        wait_for(lambda: node.ask("GET", "/node").json()["keys"] == len(KEYS) + 2, "the end of the codes")
+        assert node.ask_settled("GET", "/kv/first").headers["Dkv-Expires-In"]
+
+
 def test_adds_are_replayed_once_and_each_that_depends_on_a_lost_key_is_named() -> None:
     def add(key: str, by: int, **bounds: int) -> dict:
         return {"add": {"key": key, "by": by, **bounds}}

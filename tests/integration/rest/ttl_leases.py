@@ -1,9 +1,14 @@
 """The leases that `ttl` makes, which live in the storage: their ids, their end, and what they are spared."""
-# needs: plugin:lmdb plugin:rocksdb
+# needs: redis-server plugin:redis plugin:lmdb plugin:rocksdb
 import json
 
 import dkvctl
-from nodes import Cluster, Node, Tap, equal, tests_of, wait_for
+from mixed_cluster import redis
+from nodes import WORK, Cluster, Node, Tap, equal, tests_of, wait_for
+
+SOCKET = WORK + "/redis.socket"
+STORAGES = {"memory": "", "trie": "", "lmdb": "", "rocksdb": "", "redis": f'[storage "redis"]\nserver = {SOCKET}\n',
+            "cache": '[storage "cache"]\nwraps = lmdb\n'}
 
 
 def write(node: Node, path: str) -> str:
@@ -28,12 +33,12 @@ def put_sessions(node: Node, count: int, ttl: str) -> None:
 
 
 def check_ids_and_expiry(storage: str) -> None:
-    with Cluster(1, storage) as cluster:
+    with Cluster(1, storage, STORAGES[storage]) as cluster:
         node, = cluster.nodes
         write(node, "first?ttl=1h")
         alone, shared = write(node, "alone?ttl=1h"), write(node, "shared?ttl=1h")
         write(node, "beside?lease=" + shared)
-        put_sessions(node, 1200, "2s")
+        put_sessions(node, 1200, "1s")
         node.stop()
         cluster.start()
         equal((keys_of(node, alone), keys_of(node, shared)), (["alone"], ["beside", "shared"]))
@@ -88,8 +93,9 @@ def test_a_restored_backup_ends_its_keys() -> None:
 
 
 tap = Tap()
-for name in "trie", "lmdb", "rocksdb":
-    tap.run(check_ids_and_expiry, name, name="ids_and_expiry_on_" + name)
+with redis(SOCKET):
+    for name in STORAGES:
+        tap.run(check_ids_and_expiry, name, name="ids_and_expiry_on_" + name)
 for test in tests_of(dict(globals())):
     tap.run(test)
 tap.finish()

@@ -85,6 +85,7 @@ write_version_9() {
     must 2 POST "/kv/$1/log/?append=1" -H "Idempotency-Key: $1-append" -d appended
     must 2 PUT "/kv/$1/window" -d 0
     must 2 POST "/kv/$1/window?add=1&ttl=36500d"
+    must 2 PUT "/kv/$1/inline?ttl=36500d" -d x
     # A user gets the expiry of the admin who adds it.
     make_token "deputy-$1" '{"rules":["allow admin *"],"expires":"2200-01-01T00:00:00Z"}'
     as "deputy-$1" 2 POST /access/users -d '{"name":"guest-'"$1"'"}'
