@@ -19,7 +19,7 @@ def write(node: Node, path: str) -> str:
 
 def keys_of(node: Node, lease: str) -> list[str] | None:
     answer = node.ask_settled("GET", f"/leases/{lease}")
-    return [item if isinstance(item, str) else item["key"] for item in answer.json()["keys"]] if answer.status == 200 else None
+    return answer.json()["keys"] if answer.status == 200 else None
 
 
 def count_stored(node: Node) -> int:
