@@ -317,6 +317,13 @@ bool ledger_allows_time(const struct world *w, uint64_t revision, uint64_t time_
     return false;
 }
 
+/* The model does not work out whether a result carries the TTL clock. */
+static bool is_same_result(const struct kv_result *wanted, const struct kv_result *result)
+{
+    return ((wanted->outcome ^ result->outcome) & ~KV_RESULT_HAS_CLOCK) == 0 &&
+           wanted->revision == result->revision;
+}
+
 void ledger_apply(struct world *w, struct node *n, const struct kv_batch *batch)
 {
     struct ledger *l = w->ledger;
@@ -347,9 +354,7 @@ void ledger_apply(struct world *w, struct node *n, const struct kv_batch *batch)
                        (unsigned long long)e->index);
         if (world_checks(w, CHECK_CONTENT))
             model_check_sum(n, e->index, &r->result, result);
-        if (world_checks(w, CHECK_CONTENT) &&
-            (((r->result.outcome ^ result->outcome) & ~KV_RESULT_HAS_CLOCK) != 0 ||
-             r->result.revision != result->revision))
+        if (world_checks(w, CHECK_CONTENT) && !is_same_result(&r->result, result))
             world_fail(
                 w, n->number, "I-21: entry %llu ends with %u and revision %llu, not %u and %llu",
                 (unsigned long long)e->index, result->outcome, (unsigned long long)result->revision,
@@ -432,8 +437,7 @@ void ledger_claim_result(struct world *w, uint32_t node, uint64_t hash, raft_ind
     for (raft_index index = since + 1; index <= l->applied; index++) {
         struct record *r = &l->records[index];
 
-        if (r->request_hash == hash && !r->is_claimed && r->result.outcome == result->outcome &&
-            r->result.revision == result->revision) {
+        if (r->request_hash == hash && !r->is_claimed && is_same_result(&r->result, result)) {
             if (kv_result_has_number(result) && r->result.number != result->number)
                 world_fail(w, node, "N-1: a client hears another sum than entry %llu has",
                            (unsigned long long)index);
