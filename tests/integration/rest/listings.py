@@ -77,7 +77,7 @@ def test_other_keys_on_leases_are_no_locks():
         for _ in range(3):
             node.put("rewritten", "", "?lease=" + node.ask_settled("GET", "/kv/rewritten").headers["Dkv-Lease"])
         # Release 0.4 stores a lock in this way.
-        node.put("old", "", "?ttl=1h")
+        node.put("old", "", "?lease=" + lease)
         equal([lock["name"] for lock in node.ask("GET", "/locks?limit=3").json()["locks"]],
               ["on-lease", "with-ttl"])
         pool.submit(take, node, "old", "ttl=1h&wait=5m")
