@@ -179,8 +179,8 @@ def test_query_parameters_are_those_that_the_handlers_name(api):
         detail = api.ask(400, method, example_of(template) + query).json()["detail"]
         assert " takes " in detail, (method, template, detail)
         named = set(detail.split(" takes ")[1].split(", ")) - {"no parameter"}
-        # A count and a touch have their own parameters, and a single check has no use for those of all checks.
-        ignored = {"verbose", "exclude"} if "{check}" in template else {"count", "undo", "touch", "get"}
+        # Counts, touches and appends have their own parameters, and a single check needs none of all checks.
+        ignored = {"verbose", "exclude"} if "{check}" in template else {"count", "undo", "touch", "get", "append"}
         equal((method, template, api.parameters(template, method, "query") - ignored),
               (method, template, named - ignored))
 

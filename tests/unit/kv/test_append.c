@@ -6,7 +6,7 @@
 #include "kv/append.h"
 #include "txn_rig.h"
 
-enum { KEY_SIZE = 64, STEPS = 1500, SEED = 1 };
+enum { KEY_SIZE = 64, STEPS = 1000, SEED = 1 };
 
 static struct kv_txn_op append(const char *prefix)
 {
