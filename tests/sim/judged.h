@@ -12,6 +12,8 @@ enum judged {
     JUDGED_WRITES,
     JUDGED_TXN_RESULTS,
     JUDGED_REPEATED_WRITES,
+    JUDGED_APPENDS,
+    JUDGED_FOLLOWED_APPENDS,
     JUDGED_HOLDERS,
     JUDGED_REFUSED_PUTS, /* on a held lock */
     JUDGED_LOCKS_LEFT,   /* by the delete of a prefix */
@@ -29,11 +31,28 @@ enum judged {
 
 static inline const char *judged_name(int what)
 {
-    static const char *const names[JUDGED_COUNT] = {
-        "events",     "replayed_events",   "progress",        "reads",          "past_reads",
-        "writes",     "txn_results",       "repeated_writes", "holders",        "refused_puts",
-        "locks_left", "names_taken",       "leaders",         "observations",   "fences",
-        "rights",     "rights_lost_since", "revoked_calls",   "foreign_leases", "turns"};
+    static const char *const names[JUDGED_COUNT] = {"events",
+                                                    "replayed_events",
+                                                    "progress",
+                                                    "reads",
+                                                    "past_reads",
+                                                    "writes",
+                                                    "txn_results",
+                                                    "repeated_writes",
+                                                    "appends",
+                                                    "followed_appends",
+                                                    "holders",
+                                                    "refused_puts",
+                                                    "locks_left",
+                                                    "names_taken",
+                                                    "leaders",
+                                                    "observations",
+                                                    "fences",
+                                                    "rights",
+                                                    "rights_lost_since",
+                                                    "revoked_calls",
+                                                    "foreign_leases",
+                                                    "turns"};
 
     return names[what];
 }

@@ -291,10 +291,10 @@ int call_answer(struct call *call, const char *what, int status)
 
 void actors_new(struct world *w)
 {
-    static const struct role *const roles[] = {&observer_role,  &watcher_role, &locker_role,
-                                               &candidate_role, &reader_role,  &candidate_role,
-                                               &watcher_role,   &locker_role,  &locker_role,
-                                               &reader_role,    &watcher_role, &locker_role};
+    static const struct role *const roles[] = {
+        &observer_role,  &watcher_role, &locker_role,   &candidate_role, &reader_role,
+        &candidate_role, &watcher_role, &locker_role,   &locker_role,    &reader_role,
+        &watcher_role,   &locker_role,  &appender_role, &appender_role};
     struct actors *actors;
 
     if (w->plan->settings.service_clients == 0)

@@ -8,7 +8,7 @@
 #include "../world.h"
 #include "kv/txn.h"
 
-enum { KEY_NAME_SIZE = 24, KEY_SET_MAX = 96 };
+enum { KEY_NAME_SIZE = 32, KEY_SET_MAX = 128 };
 
 /* Values of eight bytes under "d/" are numbers of ledger_new_put, unless they have this bit. */
 #define VALUE_IS_REPEATED (UINT64_C(1) << 63)
