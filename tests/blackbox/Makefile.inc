@@ -45,4 +45,5 @@ EXTRA_DIST += tests/blackbox/run tests/blackbox/cluster.sh tests/blackbox/disks.
     tests/blackbox/nemeses_status.sh tests/blackbox/status.sh \
     tests/blackbox/status_check.py tests/blackbox/status_clients.py \
     tests/blackbox/add_check.py tests/blackbox/add_clients.py \
+    tests/blackbox/append_check.py tests/blackbox/append_clients.py \
     tests/blackbox/txn_check.py tests/blackbox/txn_clients.py tests/blackbox/grpc_clients.py

@@ -12,11 +12,14 @@ import json
 import math
 import operator
 import sys
+from collections.abc import Callable
 from typing import Any
 
 from txn_check import Violation, middle, require
 
 Entry = dict[str, Any]
+Check = Callable[[list[Entry]], str]
+Plants = dict[Callable[[list[Entry]], None], str]
 WRONG_SUM, WRONG_TOTAL = "an answer is not the sum of all adds up to it", "a counter is not the sum of its adds"
 PASSED_BOUND, WRONG_REFUSAL = "an add has passed its bound", "an add was refused within its bounds"
 WRONG_ORDER = "the order of two adds contradicts real time"
@@ -88,14 +91,16 @@ def plant_early_answer(history: list[Entry]) -> None:
     middle(history, is_free_add)["end"] = 0
 
 
-def find_planted(lines: list[str]) -> str:
-    plants = {plant_lost_add: WRONG_SUM, plant_doubled_last_add: WRONG_TOTAL, plant_passed_bound: PASSED_BOUND,
-              plant_wrong_refusal: WRONG_REFUSAL, plant_early_answer: WRONG_ORDER}
+PLANTS = {plant_lost_add: WRONG_SUM, plant_doubled_last_add: WRONG_TOTAL, plant_passed_bound: PASSED_BOUND,
+          plant_wrong_refusal: WRONG_REFUSAL, plant_early_answer: WRONG_ORDER}
+
+
+def find_planted(lines: list[str], judge: Check, plants: Plants) -> str:
     for plant, verdict in plants.items():
         history = [json.loads(line) for line in lines]
         plant(history)
         try:
-            check(history)
+            judge(history)
         except Violation as violation:
             if str(violation).startswith(verdict):
                 continue
@@ -103,11 +108,11 @@ def find_planted(lines: list[str]) -> str:
     return f"{len(plants)} faults planted and noticed"
 
 
-def main() -> int:
+def judge_file(judge: Check, plants: Plants) -> int:
     with open(sys.argv[-1]) as file:
         lines = file.readlines()
     try:
-        print(find_planted(lines) if sys.argv[1] == "--plant" else check([json.loads(line) for line in lines]))
+        print(find_planted(lines, judge, plants) if sys.argv[1] == "--plant" else judge(list(map(json.loads, lines))))
     except Violation as violation:
         print(violation)
         return 1
@@ -115,4 +120,4 @@ def main() -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(judge_file(check, PLANTS))

@@ -22,13 +22,15 @@ BOUNDS: dict[str, dict[str, int]] = {"n/free": {}, "n/bounded": {"min": 0, "max"
 ADDERS = 4
 
 
-class Adder(Client):
+class Settler(Client):
     def settle(self, method: str, path: str, body: bytes | None = None,
                headers: dict[str, str] | None = None) -> tuple[int, Any, bytes]:
         while (answer := self.ask(method, path, body, headers))[0] == 0:
             pass
         return answer
 
+
+class Adder(Settler):
     def add(self) -> None:
         key, by = random.choice(list(BOUNDS)), random.choice([-4, -3, -2, -1, 1, 2, 3, 4])
         addition, once = {"key": key, "by": by, **BOUNDS[key]}, {"Idempotency-Key": f"add-{next(serial)}"}
