@@ -80,7 +80,8 @@ EXTRA_DIST += tests/bench/apply.py tests/bench/export_dir.py tests/bench/from_et
 EXTRA_DIST += tests/bench/interfaces/main.py tests/bench/interfaces/meters.py \
     tests/bench/interfaces/samples.py tests/bench/interfaces/wire.py tests/bench/interfaces/rows_dkvctl.py \
     tests/bench/interfaces/rows_node.py tests/bench/interfaces/rows_operations.py \
-    tests/bench/interfaces/rows_page.py tests/bench/interfaces/rows_python.py tests/bench/python_clients.py
+    tests/bench/interfaces/rows_page.py tests/bench/interfaces/rows_python.py tests/bench/python_clients.py \
+    tests/bench/queued_jobs.py
 EXTRA_DIST += tests/bench/figures.sh tests/bench/figures.jq tests/bench/peers_grpc.sh tests/bench/peers_native.sh
 EXTRA_DIST += tests/bench/peers.sh tests/bench/backends.sh tests/bench/lib.sh tests/bench/selftest_values.sh
 

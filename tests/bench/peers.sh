@@ -61,6 +61,9 @@ Without etcd; "native" stands for these:
 An application's store on three nodes; only when named, and "applications" stands for these:
   adds                                  to one key through REST, against puts, etcd's
                                         compare-and-swap loop and Redis; each sum must be exact
+  appends                               to one prefix, against puts and Redis, and beside 100
+                                        times --keys events against beside 1000
+  jobs                                  of the recipes' queue, beside 10 times --keys and 100 waiting
   touches                               of as many sessions as --keys, against puts
   last                                  the last 20 keys, against the first 20 and etcd
   tokens, users                         the cost of one more beside 1,500 and beside 150; one round
@@ -110,14 +113,14 @@ check_options seconds warmup
 check_options duration disk-seconds
 [ -z "$yes" ] || export ASSUME_YES=1
 only=${only/grpc/write64,read64,write5k,write100k,p99,lone,mix,h2-write64,h2-read64}
-only=${only/applications/adds,touches,last,tokens,users,queues}
+only=${only/applications/adds,appends,jobs,touches,last,tokens,users,queues}
 choose_figures "${only/native/redis,fdatasync,failover}"
 [[ $only != *values* ]] || values_check_options
 [[ -z $baseline || -x $baseline/sbin/dkvd ]] || refuse "--baseline: there is no $baseline/sbin/dkvd"
 [[ -z $baseline$second_storage || $only != *wide* ]] ||
     refuse 'wide has no columns for --baseline or --second-storage'
-[[ -z $baseline$second_storage || $only != *@(adds|last)* ]] ||
-    refuse 'adds and last have no columns for --baseline or --second-storage'
+[[ -z $baseline$second_storage || $only != *@(adds|appends|last)* ]] ||
+    refuse 'adds, appends and last have no columns for --baseline or --second-storage'
 [ -z "$baseline" ] || baseline=$(realpath "$baseline")
 
 REDIS_SERVER=${REDIS_SERVER:-redis-server}
@@ -148,7 +151,7 @@ build_dkv() {
 }
 
 [[ -x $DKVD && ($only == @(wide|values) || -x $LOAD) ]] || build_dkv
-[[ "${figures[*]} " =~ ^((redis|fdatasync|failover)\ )*$ ]] || grpc_tools
+[[ "${figures[*]} " =~ ^((redis|fdatasync|failover|appends|jobs)\ )*$ ]] || grpc_tools
 make_work
 run_rounds
 report

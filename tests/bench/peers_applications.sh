@@ -95,6 +95,83 @@ figure_touches() {
     on_store dkv 3 touches
 }
 
+# --- events ---
+
+appends_row='appends to one prefix by 64 callers'
+
+# The first key of one byte is "0", which is the prefix.
+append_load() {
+    local keys=1
+    counted_load --post append=1 --key-size 1
+}
+
+count_events() {
+    curl -sf "http://${http[leader_number]}/kv/?count=1&prefix=0" | jq .count
+}
+
+# appends_beside EVENTS: fills the prefix up to that count first.  Each append must have made one key.
+appends_beside() {
+    local before batch
+    batch=$(jq -nc '{then: [range(100) | {append: {prefix: "0", value: ("x" * 64)}}]}')
+    before=$(count_events) || return 1
+    if [ "$before" -lt "$1" ]; then
+        # Only the fragment differs, so curl repeats one request on a few connections.
+        curl -sf --parallel --parallel-max 8 --data "$batch" \
+            "http://${http[leader_number]}/txn#[0-$((($1 - before - 1) / 100))]" >/dev/null 2>&1 || return 1
+    fi
+    before=$(count_events) && with_usage append_load || return 1
+    [ "$(($(count_events) - before))" = "$(jq .acknowledged <<<"$measured")" ] && return 0
+    say "there are $(count_events) events after $before and $(jq .acknowledged <<<"$measured") appends"
+    return 1
+}
+
+dkv_appends() {
+    local few puts events=$((keys * 100))
+    with_usage counted_load && puts=$measured && appends_beside 1000 && few=$measured || return 1
+    against_puts "$appends_row" 'ratio >= 0.9' "$few" "$puts"
+    measured=$few
+    record_measured "$appends_row, a second, against Redis" dkv .per_second
+    appends_beside "$events" || return 1
+    measured="[$measured, $few]"
+    record_pair "$appends_row beside $events events, a second" 'ratio >= 0.8' 'beside 1000' \
+        '.[0].per_second' '.[1].per_second'
+}
+
+redis_stream() {
+    local count rate
+    count=$(jq -n "$seconds * 20000 | ceil")
+    rate=$("$REDIS_BENCHMARK" -h 127.0.0.1 -p "$1" -c 64 -n "$count" --csv XADD events '*' v "$(printf %064d 0)" |
+        awk -F '"' '$2 ~ /^XADD/ {print $4}')
+    [ "$("$REDIS_CLI" -h 127.0.0.1 -p "$1" XLEN events)" != "$count" ] || echo "$rate"
+}
+
+figure_appends() {
+    on_store dkv 3 dkv_appends
+    local peer_name
+    peer_name="\`XADD\` on one $(redis_name), \`appendfsync always\`"
+    on_redis redis_stream --appendonly yes --appendfsync always --save '' >"$work/redis.rate"
+    record "$appends_row, a second, against Redis" redis "$(<"$work/redis.rate")"
+}
+
+# queued_jobs COMMAND COUNT
+queued_jobs() {
+    "${PYTHON:-/usr/bin/python3}" -B "$(dirname "$0")/queued_jobs.py" "$1" "${http[leader_number]}" "$2"
+}
+
+jobs_of_queue() {
+    local count few row="a queued job with 8 workers beside $((keys * 10)) waiting"
+    count=$(jq -n "$seconds * 200 | ceil")
+    queued_jobs fill 100 && with_usage queued_jobs work "$count" && few=$measured &&
+        queued_jobs fill $((keys * 10)) && with_usage queued_jobs work "$count" || return 1
+    measured="[$measured, $few]"
+    record_pair "$row: requests" 'dkv <= 6' 'beside 100' '.[0].per_job' '.[1].per_job'
+    record_pair "$row: CPU time of all nodes, µs" 'ratio <= 1.2' 'beside 100' '.[0].cpu_us' '.[1].cpu_us'
+}
+
+figure_jobs() {
+    on_store dkv 3 jobs_of_queue
+}
+
 # --- ranges ---
 
 last_keys() {

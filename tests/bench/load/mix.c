@@ -123,7 +123,10 @@ static enum next mix_next(void *context, struct connection *c, uint64_t now, uin
     if (mix->filling && o->fill_query != NULL)
         dialect_write("PUT", host, key, o->fill_query, next_value(mix), &c->out);
     else if (!mix->filling && c->is_put && o->post_query != NULL)
-        dialect_write("POST", host, key, o->post_query, (struct dkv_slice){"", 0}, &c->out);
+        dialect_write("POST", host, key, o->post_query,
+                      strcmp(o->post_query, "append=1") == 0 ? next_value(mix)
+                                                             : (struct dkv_slice){"", 0},
+                      &c->out);
     else if (c->is_put)
         dialect_put(o->dialect, host, key, next_value(mix), &c->out);
     else

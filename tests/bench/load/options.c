@@ -82,7 +82,7 @@ static const char help[] =
     "  --zipf S            popularity of keys by Zipf's law, for example 0.99 (0: uniform)\n"
     "  --prefill           write every key once before\n"
     "  --fill-query QUERY  of those writes, such as ttl=10m (dkv)\n"
-    "  --post QUERY        the other writes are POSTs without a body, such as add=1 (dkv)\n"
+    "  --post QUERY        the other writes are POSTs, such as add=1 or append=1 (dkv)\n"
     "  --random-values     binary values that do not compress (dkv, etcd)\n"
     "  --values FILE       random ones of the values that follow each other there (dkv, etcd)\n"
     "  --rate N            requests per second, timed from when each should have started\n"
