@@ -251,16 +251,16 @@ def test_a_revert_neither_gives_nor_takes_a_lock(node):
     def take(name):
         must(node, "POST", f"/lock/locks/{name}?lease={lease}", "")
         node.put("locks/" + name, "rewritten", "?lease=" + lease)
-        gateway.must("lock/lock", name=f"locks/{name}".encode(), lease=int(lease, 16))
-        return [name, f"{name}/{int(lease, 16):x}"]
+        gateway.must("lock/lock", name=f"locks/{name}-etcd".encode(), lease=int(lease, 16))
+        return [name, f"{name}-etcd/{int(lease, 16):x}"]
 
     lease, gateway = grant(node), Gateway(node.etcd_port, node.cluster.token)
     for args in ("--leased",), ("--leased", "--by", "root"):
-        must(node, "DELETE", "/kv/?prefix=locks/")
+        must(node, "DELETE", "/kv/?prefix=locks/&locks=end")
         released = take("released")
         node.put("locks/session", "", "?lease=" + lease)
         past = present(node)
-        must(node, "DELETE", "/kv/?prefix=locks/")
+        must(node, "DELETE", "/kv/?prefix=locks/&locks=end")
         held = take("held")
         equal(revert(node, "locks/", past, *args), dict.fromkeys(released + held, "it is a lock"))
         ctl(node, "revert", "locks/released", "--revision", past, *args, code=3)
