@@ -75,8 +75,8 @@ void links_check_names(struct links *links)
     inbound_check_names(links->inbound);
 }
 
-/* A peer that calls with a new certificate also answers with it.  Only a change counts, because
- * release 0.4 goes on calling with its old one. */
+/* A peer that calls with a new certificate also answers with it.  Only a change counts, or this
+ * node would dial again and again while the peer still calls with its old one. */
 static bool note_certificate(struct peer *peer, const struct dkv_certificate *shown)
 {
     if (shown == NULL || !link_is_ready(peer->link) ||

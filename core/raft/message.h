@@ -46,8 +46,8 @@ enum raft_message_type {
 enum raft_message_flags {
     RAFT_REJECT = 1,
     RAFT_FORCED = 2,     /* VOTE: the leader asked for this election */
-    RAFT_NO_RECEIPT = 2, /* HEARTBEAT; nodes before 0.3 reply all the same */
-    RAFT_IS_RECEIPT = 2, /* READ_REQUEST; nodes before 0.4 neither set nor read it */
+    RAFT_NO_RECEIPT = 2, /* HEARTBEAT */
+    RAFT_IS_RECEIPT = 2, /* READ_REQUEST */
 
     /* A vote, a receipt or an acknowledgement that counts only if all voters give theirs. */
     RAFT_PARTIAL = 4,

@@ -26,7 +26,7 @@ static const uint8_t fields[][6] = {
 
 enum { TYPES_COUNT = sizeof(fields) / sizeof(fields[0]) };
 
-/* Since 0.2, behind the others: an older node does not read that far. */
+/* These fields follow the others, if a flag announces them. */
 static const uint8_t acknowledged[] = {F_INDEX, F_LOG_TERM, F_END}, number[] = {F_SEQ, F_END};
 
 static bool has_acknowledged(const struct raft_message *m)

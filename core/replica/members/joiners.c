@@ -216,7 +216,7 @@ bool replica__on_joiner(struct replica *r, const struct peer_frame *frame)
     who.id = decoder_u64(&d);
     (void)decoder_string(&d, who.name, sizeof(who.name));
     (void)decoder_string(&d, who.address, sizeof(who.address));
-    who.stays_learner = decoder_left(&d) > 0 && decoder_u8(&d) != 0;
+    who.stays_learner = decoder_u8(&d) != 0;
     if (d.failed || who.id == 0 || who.name[0] == '\0')
         return false;
     if (r->role == RAFT_LEADER) /* else the node asks again */

@@ -119,7 +119,6 @@ void replica__ask_for_content(struct replica *r)
     s->wanted_us = r->now_us + ASK_US;
 }
 
-/* A node before 0.5 may append a summary of its corrupted snapshot.  It takes a whole file too. */
 bool replica__on_snapshot_wanted(struct replica *r, const struct peer_frame *frame)
 {
     struct decoder d = frame_decoder(frame);

@@ -93,7 +93,7 @@ static void test_a_promise_travels_behind_all_other_fields(void **state)
     blob_unref(blob);
 }
 
-/* What 0.2 has added stands behind what 0.1 reads, and is there only with its flag. */
+/* An optional field follows the others, and is there only with its flag. */
 static void test_recovery_travels_behind_the_old_fields(void **state)
 {
     struct raft_message heartbeat = {.type = RAFT_MSG_HEARTBEAT,
