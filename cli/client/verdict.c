@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/human.h"
-#include "base/name.h"
 #include "cli/fields.h"
 
 static void DKV_PRINTF(2, 3) explain(struct verdict *verdict, const char *format, ...)
@@ -292,19 +291,4 @@ void verdict_judge(const struct evidence *evidence, struct verdict *verdict_out)
     } else if (!is_good) {
         judge_stranger(evidence, verdict_out);
     }
-}
-
-void verdict_suspect_older_node(struct verdict *verdict)
-{
-    static const char *const codes[] = {"method_not_allowed", "bad_query",  "bad_lease",
-                                        "unknown_field",      "wrong_type", NULL};
-    size_t len = strlen(verdict->text);
-
-    if (name_find(codes, verdict->code) >= 0)
-        (void)snprintf(verdict->text + len, sizeof(verdict->text) - len,
-                       "; the node may need an upgrade for this request");
-    else if (strcmp(verdict->code, "not_supported") != 0)
-        return;
-    verdict->exit = CTL_FAILED;
-    verdict->is_unsupported = verdict->is_transient = true;
 }

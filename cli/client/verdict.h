@@ -22,7 +22,5 @@ struct evidence {
 };
 
 void verdict_judge(const struct evidence *evidence, struct verdict *verdict_out);
-/* Marks the refusal if a node that does not know the request would answer so. */
-void verdict_suspect_older_node(struct verdict *verdict);
 
 #endif

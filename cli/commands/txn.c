@@ -97,13 +97,13 @@ static int show(struct ctl *ctl, const json_t *answer)
 
 static bool is_about_body(const struct call *call)
 {
-    return call->status == 400 && call->failures.len == 0 &&
+    return call->status == 400 &&
            (call->verdict.exit == CTL_FAILED || call->verdict.exit == CTL_USAGE);
 }
 
 int run_txn(struct ctl *ctl)
 {
-    struct call call = {.method = "POST", .repeat = REPEAT_WITH_KEY, .passes_older_nodes = true};
+    struct call call = {.method = "POST", .repeat = REPEAT_WITH_KEY};
     struct buf input = {0}, room = {0};
     const char *path = ctl->args.count > 0 ? ctl->args.operands[0] : "-";
     int exit = input_read_all(path, TXN_MAX_BYTES, &input);

@@ -80,7 +80,7 @@ void ctl_add_range(const struct ctl *ctl, struct call *call)
         call_query(call, "to", slice_of(ctl->args.text[FLAG_TO]));
     if (ctl->args.has[FLAG_REVERSE])
         call_query_number(call, "reverse", 1, "");
-    call->passes_older_nodes =
+    call->needs_ordered_scan =
         has_bound(ctl, FLAG_FROM) || has_bound(ctl, FLAG_TO) || ctl->args.has[FLAG_REVERSE];
 }
 

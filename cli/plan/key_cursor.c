@@ -79,7 +79,6 @@ static int fetch_page(struct key_cursor *cursor)
         call_query_number(call, "revision", cursor->revision, "");
     if (cursor->wants_ttls)
         call_query_number(call, "ttls", 1, "");
-    call->passes_older_nodes = cursor->wants_ttls;
     if (cursor->is_stale)
         call_query(call, "consistency", slice_of("stale"));
     if (after.len > 0)

@@ -1,4 +1,4 @@
-"""dkvctl's counters, sessions and ranges, also beside nodes that are too old for them."""
+"""dkvctl's counters, sessions and ranges."""
 import contextlib
 import http.server
 import json
@@ -7,7 +7,6 @@ import shlex
 import subprocess
 import threading
 from typing import Iterator
-from urllib.parse import urlsplit
 
 import dkvctl
 from nodes import Cluster, Node, Tap, equal, free_port, tests_of
@@ -125,26 +124,6 @@ def test_a_range_is_deleted_after_a_question_and_its_undo_leaves_other_keys(node
         equal((ctl(node, "count", "log/"), node.get("log/9")), ("7\n", words[0].encode()))
 
 
-class OlderNode(http.server.BaseHTTPRequestHandler):
-    """It refuses the new requests with the codes of 0.10."""
-
-    def do_GET(self) -> None:
-        self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        path = urlsplit(self.path).path
-        status, code = {"GET": (400, "bad_query"), "PUT": (400, "bad_lease"),
-                        "POST": (400, "unknown_field") if path == "/txn" else (405, "method_not_allowed")}[self.command]
-        body = json.dumps({"code": code, "title": "Refused", "detail": "unknown", "outcome": "none"}).encode()
-        if path == "/node":
-            status, body = 200, self.server.node.ask_settled("GET", "/node").body
-        else:
-            self.server.refusals += 1
-        self.send_response_only(status)
-        self.end_headers()
-        self.wfile.write(body)
-
-    do_PUT = do_POST = do_GET
-
-
 class LosesFirstAnswer(http.server.BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         answer = self.server.node.ask_settled("POST", self.path, b"", self.headers)
@@ -158,7 +137,7 @@ class LosesFirstAnswer(http.server.BaseHTTPRequestHandler):
 @contextlib.contextmanager
 def serving(handler: type, node: Node) -> Iterator[http.server.HTTPServer]:
     with http.server.HTTPServer(("127.0.0.1", 0), handler) as server:
-        server.node, server.url, server.refusals = node, f"http://127.0.0.1:{server.server_port}", 0
+        server.node, server.url = node, f"http://127.0.0.1:{server.server_port}"
         threading.Thread(target=server.serve_forever, daemon=True).start()
         try:
             yield server
@@ -166,24 +145,29 @@ def serving(handler: type, node: Node) -> Iterator[http.server.HTTPServer]:
             server.shutdown()
 
 
-def test_an_older_node_is_passed_over(node: Node) -> None:
-    node.put("old", "0", "?ttl=1h")
-    lines = "add old", "touch old", "put --lease keep old 1", "txn", "list --reverse old", "count --from o old"
-    body = json.dumps({"then": [{"add": {"key": "old", "by": 1}}]})
-    with serving(OlderNode, node) as older:
-        for line in map(str.split, lines):
-            dkvctl.run([older, node], *line, stdin=body)
-            # It asks once, and does not wait for an upgrade.
-            ctl(older, "--cluster", "dkv", *line, stdin=body, code=1, says="unknown")
-        equal((node.get("old"), older.refusals), (b"2", 2 * len(lines)))
-        ctl(older, "--endpoints", f"{older.url},127.0.0.1:{free_port()}", "txn", stdin=body, code=1,
+def test_an_add_happens_once_although_its_answer_is_lost(node: Node) -> None:
+    with serving(LosesFirstAnswer, node) as lossy:
+        equal(dkvctl.run([lossy], "add", "once", "5").stdout, "5\n")
+        equal(node.get("once"), b"5")
+
+
+class FirstLacksReverseScan(Cluster):
+    def configuration(self, node: Node) -> str:
+        text = super().configuration(node)
+        if node is not self.nodes[0]:
+            return text
+        return text.replace("plugin = trie", "plugin = limited") + '[storage "limited"]\nwraps = trie\n'
+
+
+def test_a_node_without_a_reverse_scan_is_passed_over(_: Node) -> None:
+    with FirstLacksReverseScan(2) as mixed:
+        limited = mixed.nodes[0]
+        for key in "a", "b":
+            limited.put(key, "")
+        equal(dkvctl.run(mixed.nodes, "list", "--reverse").stdout.split(), ["b", "a"])
+        ctl(limited, "list", "--reverse", code=1, says="cannot list keys in reverse")
+        ctl(limited, "--endpoints", f"{limited.url},127.0.0.1:{free_port()}", "list", "--reverse", code=1,
             says="connection refused")
-
-
-def test_an_add_happens_once_although_its_answer_is_lost_and_the_next_node_is_older(node: Node) -> None:
-    with serving(LosesFirstAnswer, node) as lossy, serving(OlderNode, node) as older:
-        equal(dkvctl.run([lossy, older], "add", "once", "5").stdout, "5\n")
-        equal((node.get("once"), older.refusals), (b"5", 1))
 
 
 if __name__ == "__main__":
