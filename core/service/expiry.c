@@ -154,12 +154,24 @@ static void on_key_after_write(struct service_op *op, int status)
         finish(op, DKV_OK);
 }
 
+/* A counter may end right after the write.  Only then is the history worth a read. */
+static void on_present_key(struct service_op *op, int status)
+{
+    struct service_expiry *expiry = op->compound;
+
+    if (status == DKV_ENOENT ||
+        (status == DKV_OK && op->record->create_revision > expiry->revision))
+        service_read_key(op, expiry->key, expiry->revision, on_key_after_write);
+    else
+        on_key_after_write(op, status);
+}
+
 static void on_applied(struct service_op *op, int status)
 {
     struct service_expiry *expiry = op->compound;
 
     if (status == DKV_OK)
-        service_read_key(op, expiry->key, 0, on_key_after_write);
+        service_read_key(op, expiry->key, 0, on_present_key);
     else
         finish(op, DKV_OK);
 }
@@ -182,6 +194,7 @@ void service_read_expiry_after(struct service_op *op, struct service_expiry *exp
     op->compound = expiry;
     expiry->done = done;
     expiry->key = key;
+    expiry->revision = revision;
     if (applies_soon(op->service, revision))
         service_await_applied(op, revision, on_applied);
     else

@@ -30,6 +30,7 @@ struct service_expiry {
     /* The service's own. */
     service_done_fn *done;
     struct dkv_slice key;
+    uint64_t revision; /* of the write */
     unsigned attempts;
     uint8_t lease_key[KV_LEASE_KEY_BYTES];
 };
@@ -39,7 +40,8 @@ struct service_expiry {
 void service_read_expiry(struct service_op *op, struct service_expiry *expiry,
                          service_done_fn *done);
 /* Finds only the lease and the expiry of a key, once this node has applied the revision of a write.
- * It asks no other node, and ends with DKV_OK even if it cannot tell.  It borrows the key. */
+ * A key on a lease that has ended since has no time left.  It asks no other node, and ends with DKV_OK
+ * even if it cannot tell.  It borrows the key. */
 void service_read_expiry_after(struct service_op *op, struct service_expiry *expiry,
                                struct dkv_slice key, uint64_t revision, service_done_fn *done);
 void service_expiry_fini(struct service_expiry *expiry);
