@@ -238,7 +238,7 @@ static int take_ttl(const struct service_op *op, struct service_ttl *ttl)
     uint64_t left_ms;
     int status = take_lease(op, &lease, &left_ms);
 
-    if (status == DKV_OK && lease.ends_when_empty) {
+    if (status == DKV_OK && lease.clock != KV_CLOCK_LEASE) {
         ttl->ttl_ms = lease.ttl_ms;
         ttl->left_ms = left_ms;
     }

@@ -140,24 +140,34 @@ static bool on_attachment(struct service_range *range, struct dkv_slice key,
     return touch->status == DKV_OK && kv_key_compare(attachment.key, touch->key) == 0;
 }
 
+static void renew_or_leave(struct service_touch *touch, bool has_other_keys)
+{
+    if (touch->ttl_ms != 0 && has_other_keys)
+        set_ttl(touch);
+    else
+        renew(touch, !has_other_keys);
+}
+
 static void on_attachments(struct service_op *op, int status)
 {
     struct service_touch *touch = touch_of(op);
 
     status = authorize(touch, status == DKV_OK ? touch->status : status);
-    if (status != DKV_OK)
-        finish(touch, status);
-    else if (touch->ttl_ms != 0 && touch->attachments.has_more)
-        set_ttl(touch);
+    if (status == DKV_OK)
+        renew_or_leave(touch, touch->attachments.has_more);
     else
-        renew(touch, !touch->attachments.has_more);
+        finish(touch, status);
 }
 
-static void look_for_other_keys(struct service_touch *touch)
+static void look_for_other_keys(struct service_touch *touch, const struct kv_lease *lease)
 {
-    struct dkv_slice prefix =
-        kv_attachment_key(touch->own_key, touch->lease.id, (struct dkv_slice){"", 0});
+    struct dkv_slice prefix;
 
+    if (lease->key.len > 0) {
+        renew_or_leave(touch, kv_key_compare(lease->key, touch->key) != 0);
+        return;
+    }
+    prefix = kv_attachment_key(touch->own_key, touch->lease.id, (struct dkv_slice){"", 0});
     service_range_fini(&touch->attachments);
     touch->attachments = (struct service_range){.keys = {.kind = KV_RANGE_PREFIX, .key = prefix},
                                                 .is_own = true,
@@ -179,7 +189,7 @@ static void on_lease(struct service_op *op, int status)
     else if (status != SERVICE_ENOT_OWNER && status != DKV_PENDING)
         on_renewed(op, status == DKV_ENOENT ? SERVICE_ENO_LEASE : status);
     else if (lease.ends_when_empty)
-        look_for_other_keys(touch);
+        look_for_other_keys(touch, &lease);
     else
         renew(touch, false);
 }
@@ -195,8 +205,8 @@ static void on_lease_for_ttl(struct service_op *op, int status)
         status = DKV_ECORRUPT;
     if (status != DKV_OK && status != DKV_ENOENT)
         finish(touch, status);
-    else if (lease.ends_when_empty && lease.ttl_ms == touch->ttl_ms)
-        look_for_other_keys(touch);
+    else if (lease.clock != KV_CLOCK_LEASE && lease.ttl_ms == touch->ttl_ms)
+        look_for_other_keys(touch, &lease);
     else
         set_ttl(touch);
 }

@@ -51,6 +51,17 @@ def test_a_copy_keeps_the_time_that_is_left(node: Node) -> None:
         equal(hours_left(node, f"copy{number}/e/"), {"own": 2, "granted": None, "permanent": None})
 
 
+def test_the_lease_of_a_lock_is_no_ttl_of_its_other_keys(node: Node) -> None:
+    lease = node.ask_settled("POST", "/lock/held?ttl=1h").json()["lease"]
+    node.put("h/holder", "x", "?lease=" + lease)
+    with tempfile.TemporaryDirectory() as folder:
+        ctl(node, "snapshot", "save", folder + "/backup")
+        for words in ["export"], ["snapshot", "export", folder + "/backup"]:
+            equal(json.loads(ctl(node, *words, "--leased", "h/")).get("ttl"), None)
+    ctl(node, "apply", "-", stdin=lines({"key": "h/holder", "value": "x", "ttl": "1h"}))
+    assert node.ask_settled("GET", "/kv/h/holder").headers["Dkv-Lease"] != lease
+
+
 def test_an_export_of_the_past_revives_no_key(node: Node) -> None:
     node.put("p/permanent", "x")
     revision = ctl(node, "put", "-oraw", "--ttl", "100ms", "p/code", "x").strip()
