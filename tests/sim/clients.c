@@ -338,6 +338,8 @@ static void encode(struct operation *o)
 
 static void encode_txn(struct operation *o)
 {
+    unsigned version;
+
     o->head.kind = o->txn.is_renewal ? REQUEST_RENEW : REQUEST_WRITE;
     o->txn_asked_us = model_now_us(o->world);
     o->is_in_use = o->world->model->clock_ms != 0;
@@ -346,8 +348,11 @@ static void encode_txn(struct operation *o)
         return;
     }
     o->write.command = txn_encode(&o->txn);
-    if (kv_command_version(o->write.command->bytes, o->write.command->len) == KV_SINCE_NUMBERS)
+    version = kv_command_version(o->write.command->bytes, o->write.command->len);
+    if (version == KV_SINCE_NUMBERS)
         o->is_in_use = o->world->model->has_added;
+    else if (version == KV_SINCE_THIS_RELEASE)
+        o->is_in_use = o->world->model->has_version_9;
     o->txn_hash = ledger_request_hash(&(struct raft_entry){
         .type = RAFT_ENTRY_DATA, .data = o->write.command->bytes, .len = o->write.command->len});
 }

@@ -136,7 +136,8 @@ static bool read_number(const struct model_key *key, int64_t *number_out)
 static unsigned add(struct model_run *run, const struct kv_txn_op *op)
 {
     struct model_key *key = &run->after.keys[key_of(&op->range)];
-    unsigned refusal = op->lease == 0 || key->revision != 0 ? 0 : use_lease(run, op->lease);
+    bool attaches = key->revision == 0 || (key->lease == 0 && run->txn->flags & KV_TXN_ADDS_ATTACH);
+    unsigned refusal = op->lease != 0 && attaches ? use_lease(run, op->lease) : 0;
 
     if (refusal != 0)
         return refusal;
@@ -147,6 +148,8 @@ static unsigned add(struct model_run *run, const struct kv_txn_op *op)
         return KV_OUTCOME_OUT_OF_BOUNDS;
     store(run, op, key);
     key->value = (uint8_t)('0' + run->sum);
+    if (attaches)
+        key->lease = op->lease;
     run->has_added = true;
     return 0;
 }

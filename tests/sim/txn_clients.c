@@ -57,7 +57,7 @@ struct builder {
     struct kv_txn_op ops[POOL];
     struct kv_txn_block inner;
     size_t conditions_count, ops_count;
-    bool has_inner, has_grant, has_revoke;
+    bool has_inner, has_grant, has_revoke, has_add;
 };
 
 static uint32_t below(struct builder *b, uint32_t bound)
@@ -132,6 +132,7 @@ static struct kv_addition any_addition(struct builder *b)
 {
     struct kv_addition addition = {.by = (int64_t)below(b, 8) - 3};
 
+    b->has_add = true;
     addition.min = below(b, 2);
     addition.max = 9 - below(b, 3);
     return addition;
@@ -315,6 +316,9 @@ struct blob *txn_encode(const struct txn_request *request)
     else
         fill_block(&b, &plain.txn.block);
     add_caller(&b, &plain.txn);
+    /* Nodes of 0.11 send adds without this flag. */
+    if (b.has_add && below(&b, 4) != 0)
+        plain.txn.flags |= KV_TXN_ADDS_ATTACH;
     return encode(&plain.txn);
 }
 
