@@ -9,7 +9,6 @@ libdkvcore_a_SOURCES += \
     core/datadir/identity_file.h core/datadir/identity_file.c \
     core/datadir/known_peers.h core/datadir/known_peers.c \
     core/datadir/removal.h core/datadir/removal.c \
-    core/datadir/steady_clock.h core/datadir/steady_clock.c \
     core/datadir/state_check.h core/datadir/state_check.c \
     core/datadir/state_file.h core/datadir/state_file.c \
     core/datadir/storage_file.h core/datadir/storage_file.c \

@@ -16,7 +16,6 @@
 #include "node/daemon_env.h"
 #include "node/token_sync.h"
 #include "datadir/auth_mark.h"
-#include "datadir/steady_clock.h"
 #include "datadir/client_urls.h"
 #include "datadir/datadir.h"
 #include "datadir/removal.h"
@@ -153,7 +152,6 @@ struct node {
     struct token_sync tokens;
     bool had_whole_tokens; /* in the last turn */
     struct auth_mark auth_mark, closed_mark;
-    struct steady_clock steady_clock;
     struct rest *rest; /* threads.workers = 0 */
     struct worker *workers[NODE_WORKERS_MAX];
     size_t workers_count;

@@ -173,6 +173,18 @@ uint64_t replica__leader_contact_us(const struct replica *r)
     return heard_us > r->led_until_us ? heard_us : r->led_until_us;
 }
 
+bool replica__is_quorum(const struct replica *r, uint64_t peers)
+{
+    raft_id ids[MEMBERS_MAX];
+    size_t count = 0;
+
+    for (size_t i = 0; i < r->peers_count; i++) {
+        if ((peers >> i & 1) != 0)
+            ids[count++] = r->peers[i].member.id;
+    }
+    return raft_is_quorum(r->raft, ids, count);
+}
+
 bool replica__is_quorum_overdue(const struct replica *r)
 {
     return r->role == RAFT_LEADER && r->now_us > r->led_until_us + raft_timeout_us(r->raft);

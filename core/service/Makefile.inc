@@ -56,6 +56,8 @@ libdkvcore_a_SOURCES += \
     core/service/queue.h \
     core/service/read/admission.c \
     core/service/read/admission.h \
+    core/service/read/expired.c \
+    core/service/read/expired.h \
     core/service/read/history_jobs.c \
     core/service/read/history_jobs.h \
     core/service/read/list.c \

@@ -18,6 +18,12 @@ enum service_consistency {
 void service_await_readable(struct service_op *op, enum service_consistency consistency,
                             service_done_fn *done);
 
+/* The present time on the clock of a lease's deadline, as the op's last barrier had it. */
+static inline uint64_t service_clock_of(const struct service_op *op, const struct kv_lease *lease)
+{
+    return lease->clock == KV_CLOCK_LEASE ? op->barrier.clock_ms : op->barrier.ttl_clock_ms;
+}
+
 /* A barrier without a check of rights, for a request that has made its change already and may have
  * revoked its own token by that. */
 void service_barrier(struct service_op *op, service_done_fn *done);

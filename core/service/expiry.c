@@ -17,10 +17,11 @@ enum {
 static int take_lease(const struct service_op *op, struct kv_lease *lease_out,
                       uint64_t *left_ms_out)
 {
-    uint64_t clock_ms = op->barrier.clock_ms;
+    uint64_t clock_ms;
 
     if (kv_lease_decode(op->key, op->record->value, lease_out) != DKV_OK)
         return DKV_ECORRUPT;
+    clock_ms = service_clock_of(op, lease_out);
     *left_ms_out = max_u64(lease_out->deadline_ms, clock_ms) - clock_ms;
     return DKV_OK;
 }
@@ -75,11 +76,24 @@ static void read_lease(struct service_op *op, service_done_fn *done)
     service_read_key(op, kv_lease_key(expiry->lease_key, expiry->found.record.lease), 0, done);
 }
 
+/* The get has allowed the leader a short lag, but here the lease is at hand. */
+static bool has_just_expired(const struct service_op *op, const struct service_expiry *expiry)
+{
+    return !op->expired.is_exact && op->barrier.first_deadline_ms != UINT64_MAX &&
+           kv_key_is_expired(expiry->key, &expiry->found.record, op->record,
+                             op->barrier.ttl_clock_ms);
+}
+
 /* A missing lease has ended since the key was read, so the key has gone or has another. */
 static void on_lease(struct service_op *op, int status)
 {
     struct service_expiry *expiry = op->compound;
 
+    if (status == DKV_OK && has_just_expired(op, expiry)) {
+        op->expired.is_exact = true;
+        service_get(op, expiry->key, SERVICE_LINEARIZABLE, on_key);
+        return;
+    }
     if (status == DKV_OK)
         finish(op, take_deadline(op, expiry));
     else if (status != DKV_ENOENT)

@@ -80,7 +80,7 @@ struct service_denial {
 
 /* The service's own, for the operations of revisions.h. */
 struct service_past {
-    bool is_ahead;        /* A get has found a record whose revision is not visible yet. */
+    bool needs_revision;  /* A get has found a record that is not visible yet, or may be expired. */
     uint64_t revision;    /* that is read or awaited */
     uint64_t epoch;       /* of the history window, when the storage was asked */
     uint64_t index_until; /* the newest revision when the read began */
@@ -89,6 +89,23 @@ struct service_past {
     bool is_pinned, is_own;
     struct kv_record record;
     struct buf value; /* of the record */
+};
+
+/* The keys that a read is going to show.  All is borrowed. */
+struct service_scope {
+    const struct kv_txn *txn; /* Unless it is NULL, it has the ranges, and the rest is unused. */
+    struct kv_range keys;
+    struct dkv_slice after; /* as in a list */
+    bool is_reverse;
+    uint64_t limit; /* The read looks at no more keys; 0: it may look at all. */
+};
+
+/* The service's own, for read/expired.h. */
+struct service_expired {
+    struct service_scope scope;
+    service_done_fn *done;
+    struct expired_search *search;
+    bool is_exact; /* The request has met an expired key, so it allows the leader no lag. */
 };
 
 /* The service's own, for service__loop. */
@@ -162,6 +179,7 @@ struct service_op {
     struct request_barrier barrier;
     struct kv_get get;
     struct service_past past;
+    struct service_expired expired;
 };
 
 /* Sets only the few fields that every request needs, because the struct is large. */

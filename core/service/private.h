@@ -118,6 +118,7 @@ static inline void service__note_shown(struct service_op *op, uint64_t revision)
 }
 
 void service__succeed(struct service_op *op);
+void service__release(struct service_op *op); /* It is closed, and no storage holds it. */
 /* For a row of operations, which may end before their functions return and must not nest.  step()
  * starts the next one, whose done() calls this again, or returns false if there is none.  True is
  * returned once, to the call that has seen that. */

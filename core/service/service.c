@@ -9,6 +9,7 @@
 #include "service/auth/limits.h"
 #include "service/auth/passwords.h"
 #include "service/private.h"
+#include "service/read/expired.h"
 #include "service/read/admission.h"
 #include "service/watch/watch.h"
 
@@ -66,6 +67,8 @@ void service_op_init(struct service_op *op, struct service *service,
     op->limit.has_passed = false;
     op->past.is_pinned = false;
     op->past.value = (struct buf){0};
+    op->expired.search = NULL;
+    op->expired.is_exact = false;
 }
 
 void service_op_close(struct service_op *op)
@@ -75,7 +78,13 @@ void service_op_close(struct service_op *op)
     service_unpin(op);
     buf_fini(&op->past.value);
     if (!op->is_held)
-        op->front_end->release(op);
+        service__release(op);
+}
+
+void service__release(struct service_op *op)
+{
+    expired_fini(op);
+    op->front_end->release(op);
 }
 
 bool service_op_is_overdue(const struct service_op *op)

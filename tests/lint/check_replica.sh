@@ -16,14 +16,15 @@ elif [ "$fields" -gt "$FIELDS_MAX" ]; then
 fi >>"$findings"
 lint_result "struct replica has at most $FIELDS_MAX fields ($((fields)))"
 
-# A pointer to the state counts as a write, except for two functions that only read it.
+# A pointer to the state counts as a write, except for the functions that only read it.
 # shellcheck disable=SC2016
 xargs -r awk '
     /^[A-Za-z_].*\(/ { name = $0; sub(/\(.*/, "", name); sub(/.*[ *]/, "", name) }
     FILENAME == "core/replica/apply.c" && name ~ /^(batch_applied|apply__content_replaced)$/ { next }
     {
         line = " " $0 " "
-        gsub(/kv_state_(mark|revision|loaded_leases)\(&r->state\)/, "", line)
+        gsub(/kv_state_(mark|revision|loaded_leases|has_ttls|first_deadline_ms)\(&r->state\)/, "", line)
+        gsub(/kv_state_ttl_(clock|time)_ms\(&r->state|&r->state\.readings/, "", line)
         gsub(/[a-z_]+->replica->/, "r->", line)
         gsub(/replica->/, "r->", line)
         if (line ~ /[^a-z_]r->state(\.[a-z_]+)? *([-+|&^*]?=[^=]|\+\+|--)/ ||

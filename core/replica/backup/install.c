@@ -16,7 +16,6 @@
 #include "history/history.h"
 #include "replica/apply.h"
 #include "replica/client/api.h"
-#include "replica/lease/api.h"
 #include "replica/repair/api.h"
 #include "replica/snapshot/api.h"
 
@@ -221,14 +220,11 @@ static void start_conversion(struct replica *r)
 static void finish(struct replica *r, const struct kv_state *state)
 {
     struct backup_install *in = &r->backup->install;
-    const struct backup_staged *staged = staged__find(r, in->restore.id);
     const struct kv_state replaced = r->state;
 
     dkv_assert(state->index == in->entry.index);
     history_note_restore(r->config.history, in->restore.revision);
     apply__content_replaced(r, state);
-    if (staged != NULL && !staged->lacks_ttls)
-        lease__restored(r, staged->time_s);
     log_info("snapshot", "restore.done", "the data is now that of a backup",
              LOG_U64("revision", in->restore.revision), LOG_U64("keys", state->keys),
              LOG_U64("leases", state->leases), LOG_U64("replaced_leases", replaced.leases),

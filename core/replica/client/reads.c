@@ -9,6 +9,7 @@
 #include "replica/identity/api.h"
 #include "replica/identity/identity.h"
 #include "replica/lease/api.h"
+#include "replica/time/api.h"
 
 static void complete(struct request_barrier *barrier, int status)
 {
@@ -21,21 +22,10 @@ static bool is_fenced_off(const struct replica *r, const struct request_barrier 
     return replica_is_fenced(r) && !barrier->ignores_fence;
 }
 
-/* The leader confirms reads of restored content only once it has deleted the expired keys. */
-static bool may_precede_restore(struct replica *r, const struct request_barrier *barrier)
-{
-    struct client_state *c = r->client;
-
-    if (c->base != r->state.base) {
-        c->base = r->state.base;
-        c->base_index = r->state.index;
-    }
-    return barrier->index < c->base_index;
-}
-
 static void tell_time(const struct replica *r, struct request_barrier *barrier)
 {
     barrier->clock_ms = lease__clock_ms(r);
+    lease__read_ttl_clock(r, barrier);
 }
 
 /* A follower may learn of a fence only from the entries that the barrier waits for. */
@@ -45,14 +35,13 @@ static void pass(struct replica *r, struct request_barrier *barrier)
         complete(barrier, REQUEST_ERESTORING);
         return;
     }
-    if (may_precede_restore(r, barrier)) {
-        list_remove(&barrier->head.link);
-        list_push(&r->client->barriers_new, &barrier->head.link);
-        r->needs_turn = true;
-        return;
-    }
     barrier->revision = r->state.base + r->state.index;
     tell_time(r, barrier);
+    if (barrier->wants_ttl_clock && barrier->lacks_ttl_clock) {
+        list_remove(&barrier->head.link);
+        list_push(&r->client->barriers_without_clock, &barrier->head.link);
+        return;
+    }
     if (barrier->wants_ages)
         barrier->ages = lease__renewal_ages(r, kv_timer_of_lease(barrier->lease));
     complete(barrier, is_fenced_off(r, barrier) ? REQUEST_EFENCED : DKV_OK);
@@ -92,76 +81,22 @@ static void expire(const struct replica *r, struct list *barriers, uint64_t now_
     }
 }
 
-/* The answer to a follower's last request serves its earlier ones too. */
-bool client__hold_read_request(struct replica *r, const struct raft_message *m)
-{
-    struct client_state *c = r->client;
-    size_t at = 0;
-
-    if (m->type != RAFT_MSG_READ_REQUEST || m->term != r->term || !lease__holds_requests(r))
-        return false;
-    while (at < c->held_requests_count && c->held_requests[at].from != m->from)
-        at++;
-    if (at < MEMBERS_MAX) { /* Any other is repeated by its sender. */
-        c->held_requests[at] = *m;
-        c->held_requests_count = max_u64(c->held_requests_count, at + 1);
-    }
-    return true;
-}
-
-static void release_read_requests(struct replica *r)
-{
-    struct client_state *c = r->client;
-
-    while (c->held_requests_count > 0) {
-        const struct raft_message *m = &c->held_requests[--c->held_requests_count];
-
-        (void)replica__step(r, &(struct raft_event){.type = RAFT_RECEIVE, .message = m});
-    }
-}
-
-/* A barrier that permits no read need not wait until the expired keys are deleted. */
-static void take_due_barriers(struct replica *r, bool is_held, struct list *due_out)
-{
-    if (!is_held) {
-        list_splice(due_out, &r->client->barriers_new);
-        return;
-    }
-    FOR_EACH (request_barrier, barrier, &r->client->barriers_new, head.link) {
-        if (barrier->only_confirms) {
-            list_remove(&barrier->head.link);
-            list_push(due_out, &barrier->head.link);
-        }
-    }
-}
-
-static bool has_due_barrier(struct replica *r, bool is_held)
-{
-    if (is_held && lease__kept(r) == 0)
-        return false;
-    FOR_EACH (request_barrier, barrier, &r->client->barriers_new, head.link) {
-        if (!is_held || barrier->only_confirms)
-            return true;
-    }
-    return false;
-}
-
 void replica__ask_reads(struct replica *r)
 {
-    bool is_held = lease__holds_requests(r);
     SCRATCH struct raft_event event;
     struct read_batch *batch;
+    uint64_t clock_ms;
 
+    if (!list_is_empty(&r->client->barriers_without_clock) && time__ttl_clock(r, &clock_ms))
+        list_splice(&r->client->barriers_new, &r->client->barriers_without_clock);
     if (replica_is_fenced(r))
         refuse_fenced(r);
-    if (!is_held)
-        release_read_requests(r);
     if (r->lacks_content || r->is_damaged) { /* another node has it */
         expire(r, &r->client->barriers_new, UINT64_MAX, DKV_EUNAVAIL);
         return;
     }
-    if (!has_due_barrier(r, is_held) || r->leader == 0 || r->now_us < r->client->reads_pause_us ||
-        identity__must_wait(r))
+    if (list_is_empty(&r->client->barriers_new) || r->leader == 0 ||
+        r->now_us < r->client->reads_pause_us || identity__must_wait(r))
         return;
     batch = xmalloc(sizeof(*batch));
     batch->id = r->client->next_batch++;
@@ -171,7 +106,7 @@ void replica__ask_reads(struct replica *r)
         free(batch); /* the barriers stay and are asked again next turn, until their time is up */
         return;
     }
-    take_due_barriers(r, is_held, &batch->barriers);
+    list_splice(&batch->barriers, &r->client->barriers_new);
     list_push(&r->client->batches, &batch->link);
 }
 
@@ -252,6 +187,7 @@ void replica__release_barriers(struct replica *r)
 static void expire_all(struct replica *r, uint64_t now_us, int status)
 {
     expire(r, &r->client->barriers_new, now_us, status);
+    expire(r, &r->client->barriers_without_clock, now_us, status);
     expire(r, &r->client->barriers_waiting, now_us,
            status == DKV_EUNAVAIL ? DKV_EUNCERTAIN : status);
     FOR_EACH (read_batch, batch, &r->client->batches, link) {

@@ -16,6 +16,7 @@ void client__open(struct replica *r)
     list_init(&c->barriers_new);
     list_init(&c->batches);
     list_init(&c->barriers_waiting);
+    list_init(&c->barriers_without_clock);
     c->next_batch = 1;
     /* A late answer to an earlier run of this node must not match a ticket of this run. */
     c->next_ticket = r->env->ops->random(r->env) >> 1;

@@ -196,7 +196,7 @@ static void expire_list(struct replica *r, struct list *writes, uint64_t now_us,
 
 void replica__propose(struct replica *r)
 {
-    bool sets_deadlines = false;
+    struct kv_command_traits all;
 
     client__review_relayed(r);
     if (replica_is_fenced(r)) {
@@ -208,8 +208,7 @@ void replica__propose(struct replica *r)
         return;
     if (r->role != RAFT_LEADER)
         replica__forward(r);
-    else if (client__admit_writes(r, &sets_deadlines) &&
-             lease__tick_before_writes(r, sets_deadlines))
+    else if (client__admit_writes(r, &all) && lease__tick_before_writes(r, &all))
         propose_as_leader(r);
 }
 

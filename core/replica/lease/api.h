@@ -31,21 +31,20 @@ void lease__count_time(struct replica *r, bool is_serving); /* on the leader, be
 void lease__batch_applied(struct replica *r, const struct kv_batch *batch);
 /* A write that grants a lease has been admitted. */
 void lease__note_grant(struct replica *r);
-/* The writes may follow only if this has returned true in the same turn. */
-bool lease__tick_before_writes(struct replica *r, bool sets_deadlines);
-/* Whether a lease exists, or this leader may have proposed one. */
-bool lease__may_exist(const struct replica *r);
+/* The writes may follow only if this has returned true in the same turn.  It reads `sets_deadlines`
+ * and `new_ttls`, which are those of all the writes together. */
+bool lease__tick_before_writes(struct replica *r, const struct kv_command_traits *writes);
 /* Estimates the present clock on any node.  No decision may depend on it. */
 uint64_t lease__clock_ms(const struct replica *r);
 
 /* downtime.c */
-/* The age of this backup will count once the entry is applied.  The time 0 is an unknown one. */
-void lease__restore_proposed(struct replica *r, raft_index index, uint64_t backup_time_s);
-/* On any node, so that the next leader can count the age if this one fails before it does. */
-void lease__restored(struct replica *r, uint64_t backup_time_s);
-/* This node leads, and may have keys whose time has passed in a downtime.  Until they are deleted,
- * it must confirm no read and propose no write. */
-bool lease__holds_requests(const struct replica *r);
+/* This node leads, may have keys with a TTL, and has still to learn for how long the cluster was
+ * down.  That takes one round trip, and no entry may be proposed before. */
+bool lease__awaits_downtime(const struct replica *r);
+/* Whether this leader has counted all downtime up to now. */
+bool lease__is_up_to_time(const struct replica *r);
+/* Sets the barrier's fields on the TTL clock, on any node.  Its clock_ms is set. */
+void lease__read_ttl_clock(const struct replica *r, struct request_barrier *barrier);
 
 /* renewals.c */
 /* The leader's module keeps the renewal until it answers it or hands it back to the client module. */

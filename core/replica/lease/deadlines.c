@@ -43,7 +43,9 @@ void lease__content_replaced(struct replica *r)
     r->lease->clock.counted_us = 0;
     r->lease->clock.projected_ms = 0;
     timers_clear(&r->lease->renewing);
-    lease__rebase_downtime(r);
+    r->lease->downtime = (struct downtime){0};
+    lease__begin_measuring(r);
+    lease__forget_downtime(r);
 }
 
 /* Clients may choose the ids of leases, so the hash has a secret key. */
@@ -65,10 +67,8 @@ static void set_deadline(struct replica *r, const struct kv_deadline *deadline)
 
     lease__prepare_table(r, &s->timers);
     node = timers_set(&s->timers, &deadline->timer, deadline->deadline_ms, deadline->ttl_ms);
-    s->aging -= lease__counts_downtime(node);
     node->use = (uint8_t)deadline->use;
     node->clock = (uint8_t)deadline->clock;
-    s->aging += lease__counts_downtime(node);
     if (s->timers.count > count && due_ms > deadline->deadline_ms && lease__is_current(r))
         timers_postpone(&s->timers, node, due_ms);
 }
@@ -79,7 +79,6 @@ static bool remove_timer(struct replica *r, const struct kv_timer *timer)
     struct timer_node *node = timers_find(&r->lease->timers, timer);
     bool was_due = node != NULL && node->deadline_ms < r->state.clock_ms;
 
-    r->lease->aging -= lease__counts_downtime(node);
     if (node != NULL)
         timers_remove(&r->lease->timers, node);
     return was_due;
@@ -107,6 +106,7 @@ static void end_timer(struct replica *r, const struct kv_deadline *deadline)
         timers_remove(&r->lease->renewed_ttls, cached);
     if (deadline->timer.kind == KV_TIMER_LEASE && (was_due || deadline->has_expired))
         r->lease->expired++;
+    r->lease->expired_ttls += deadline->has_expired;
 }
 
 static void note(struct replica *r, const struct kv_deadline *deadline)
@@ -164,7 +164,6 @@ void lease__take_report(struct replica *r, struct kv_deadlines *report)
     if (report->replaces_all) {
         timers_clear(&s->renewed_ttls);
         timers_clear(&s->timers);
-        s->aging = 0;
         kv_deadlines_fini(&s->backlog);
         s->backlog = *report;
         s->backlog_at = 0;

@@ -58,12 +58,8 @@ static uint64_t projected_ms(const struct replica *r, const struct timer_node *l
     return lease->clock == KV_CLOCK_LEASE ? lease__projected_ms(r) : lease__projected_ttl_ms(r);
 }
 
-/* A reserve covers a renewal only if no time before that renewal can be taken for downtime. */
 static bool needs_entry(const struct replica *r, const struct timer_node *lease)
 {
-    if (lease__may_be_shortened(r, lease) ||
-        (lease__counts_downtime(lease) && !lease__has_logged_gaps(r)))
-        return true;
     /* Only the machine can tell whether the storage has such a lease on the TTL clock. */
     if (lease == NULL)
         return r->state.first_deadline_ms != 0;
@@ -78,11 +74,8 @@ static uint32_t now_ms(const struct replica *r)
 /* A lease that is renewed often gets a reserve, so that its next renewals need no entry. */
 static uint64_t extra_ms(const struct replica *r, const struct timer_node *lease)
 {
-    uint64_t quarter_ms = lease->ttl_ms / 4, due_ms = lease__projected_ms(r) + lease->ttl_ms;
+    uint64_t quarter_ms = lease->ttl_ms / 4;
 
-    /* Only a renewal that moves the deadline keeps a later SHORTEN from the lease. */
-    if (lease__may_be_shortened(r, lease) && lease->deadline_ms >= due_ms)
-        return min_u64(lease->deadline_ms + 1 - due_ms, KV_TTL_MS_MAX);
     return lease->renewed_ms != 0 && now_ms(r) - lease->renewed_ms < quarter_ms ? quarter_ms : 0;
 }
 
@@ -208,8 +201,7 @@ static void begin_entry_round(struct replica *r, struct list *renewals, size_t c
     raft_index index;
     size_t i = 0;
 
-    if (!lease__flush_clock(r) || !lease__convert_before(r, renewals) ||
-        !lease__shorten_before(r, renewals))
+    if (!lease__flush_clock(r) || !lease__convert_before(r, renewals))
         return;
     members = xreallocarray(NULL, count, sizeof(*members));
     FOR_EACH (request_renew, renewal, renewals, write.head.link) {

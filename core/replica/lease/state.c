@@ -47,7 +47,6 @@ void lease__check(const struct replica *r)
                (list_is_empty(&s->renewals) && list_is_empty(&s->entry_rounds) &&
                 list_is_empty(&s->batches)));
     dkv_assert(s->backlog_at <= s->backlog.bytes.len);
-    dkv_assert(s->aging <= s->timers.count);
 }
 
 void lease__role_changed(struct replica *r)
@@ -60,7 +59,8 @@ void lease__role_changed(struct replica *r)
         return;
     /* Time before the election may be in the TICKs of an earlier leader. */
     s->clock = (struct lease_clock){.term = term, .turn_us = r->now_us};
-    lease__begin_downtime(r);
+    s->downtime = (struct downtime){0};
+    lease__begin_measuring(r);
     s->expire_index = 0;
     s->expire_us = 0;
     s->ttls = (struct ttl_rounds){0};
@@ -78,11 +78,9 @@ bool lease__can_write(const struct replica *r)
 
 void lease__begin_turn(struct replica *r)
 {
-    r->lease->has_had_leader |= r->leader != 0 && r->state.term == r->term;
-    if (r->lease->kept != 0 && !hooks__ask(r, ADDON_BLOCKS_WRITES) && !lease__holds_requests(r))
+    if (r->lease->kept != 0 && !hooks__ask(r, ADDON_BLOCKS_WRITES))
         r->lease->kept = 0;
     lease__read_backlog(r);
-    lease__watch_downtime(r);
     lease__age_memory(r);
     lease__collect(r);
 }
@@ -91,12 +89,11 @@ void lease__end_turn(struct replica *r)
 {
     struct lease_state *s = r->lease;
 
-    if (r->role != RAFT_LEADER ||
-        (r->state.leases + r->state.receipts == 0 && list_is_empty(&s->renewals) &&
-         list_is_empty(&s->batches) && s->downtime.phase == DOWNTIME_NONE))
+    if (r->role != RAFT_LEADER || (r->state.leases + r->state.receipts == 0 &&
+                                   list_is_empty(&s->renewals) && list_is_empty(&s->batches)))
         return;
     /* Entries of earlier leaders may hold TICKs and renewals until one of this term is applied. */
-    if (r->state.term != r->term || !lease__is_current(r))
+    if (r->state.term != r->term || !lease__is_current(r) || lease__awaits_downtime(r))
         return;
     if (!lease__can_write(r)) {
         s->is_log_refusing = !list_is_empty(&s->renewals);
@@ -104,7 +101,9 @@ void lease__end_turn(struct replica *r)
             lease__confirm_late_renewals(r);
         return;
     }
-    lease__count_downtime(r);
+    /* A stalled log must not fill with downtime. */
+    if (s->downtime.index <= r->state.index)
+        (void)lease__flush_downtime(r, false);
     lease__begin_rounds(r);
     lease__confirm_late_renewals(r);
     /* A renewal that could not be proposed must not be overtaken by the EXPIRE of its lease. */

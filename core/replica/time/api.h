@@ -5,12 +5,6 @@
 
 #include "replica/internal.h"
 
-struct round_trip {
-    uint64_t took_us;
-    uint64_t ended_us;    /* 0: there was none */
-    uint64_t shortest_us; /* of all since the peer has connected; 0: unknown */
-};
-
 /* clocks.c */
 void time__open(struct replica *r);
 void time__close(struct replica *r);
@@ -18,6 +12,8 @@ void time__tick(struct replica *r);
 void time__peer_ready(struct replica *r, raft_id peer);
 bool time__on_question(struct replica *r, const struct peer_frame *frame);
 bool time__on_answer(struct replica *r, const struct peer_frame *frame);
+/* Asks all members for their clocks at once, and makes them ask for this node's. */
+void time__ask_all(struct replica *r);
 /* Of the last question for its clock that the peer has answered. */
 struct round_trip time__round_trip(const struct replica *r, raft_id peer);
 /* The median of the members' clocks, since 1970; 0: none of them is set. */
@@ -27,14 +23,23 @@ uint64_t time__settled_ms(struct replica *r);
 /* For names and ages: this node's clock, unless the median shows that it is wrong. */
 uint64_t time__wall_us(const struct replica *r);
 
-/* The time that has passed since a logged one at least, even if one clock is wrong or was wrong. */
-uint64_t time__passed_since_ms(const struct replica *r, uint64_t from_ms);
-/* The same, or what the latest known clock says if a further one could confirm that. */
-uint64_t time__may_have_passed_ms(const struct replica *r, uint64_t from_ms);
-/* Whether the known clocks are too few to outvote a wrong one, and a further member could decide. */
-bool time__lacks_a_clock(const struct replica *r);
-/* Whether that is so, and one of them is later than this time. */
-bool time__is_disputed(const struct replica *r, uint64_t time_ms);
+/* ttl_clock.c */
+/* Gives the most that the TTL clock shows now.  False: no leader has told it since this node's start
+ * or the last restore. */
+bool time__ttl_clock(const struct replica *r, uint64_t *clock_ms_out);
+/* The leader calls it in each turn in which it has counted all downtime. */
+void time__lead_ttl_clock(struct replica *r, uint64_t clock_ms);
+
+struct time_measurement {
+    uint64_t ttl_clock_ms; /* that a majority of the members' clocks has reached */
+    uint64_t most_ms;      /* to which the members that have not answered could raise that */
+};
+
+/* False: no quorum has answered a question that was asked at `since_us` or later. */
+bool time__measure(const struct replica *r, uint64_t since_us, struct time_measurement *result_out);
+/* Gives the voters' readings for the present value of the TTL clock.  True: `old` is off. */
+bool time__read_clocks(const struct replica *r, const struct kv_readings *old, uint64_t clock_ms,
+                       struct kv_readings *new_out);
 
 /* propose.c; as leader */
 /* Steps Raft with a RAFT_PROPOSE.  `first` is the command of the first payload.  It gets the time if

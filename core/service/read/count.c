@@ -192,8 +192,13 @@ static void count_now(struct service_op *op)
         reads_finish_list(op, status);
 }
 
-static void count_later(struct service_op *op)
+static void count_later(struct service_op *op, int status)
 {
+    if (status != DKV_OK) {
+        count_of(op)->done(op, status);
+        return;
+    }
+    service__begin(op, on_summary);
     service__defer(op, count_now);
 }
 
@@ -209,12 +214,8 @@ void service_count(struct service_op *op, struct service_count *count,
     count->done = done;
     count->is_present = count->revision == 0;
     count->blocks = (struct service_range_count){.keys = op->seen_keys, .needs_newest = true};
-    if (!count->is_present) {
-        service_await_revision(op, count->revision, consistency, count_blocks);
-        return;
-    }
-    service__begin(op, on_summary);
-    service__when_readable(op, consistency, count_later);
+    service_await_keys(op, &(struct service_scope){.keys = op->seen_keys}, count->revision,
+                       consistency, count->is_present ? count_later : count_blocks);
 }
 
 void service_count_fini(struct service_count *count)

@@ -156,7 +156,12 @@ void service_list(struct service_op *op, struct service_list *list,
         seek_past(list, common);
     else
         buf_add(&list->range.after, list->after.data, list->after.len);
-    service_await_revision(op, list->revision, consistency, on_revision);
+    service_await_keys(op,
+                       &(struct service_scope){.keys = list->range.keys,
+                                               .after = reads_slice(&list->range.after),
+                                               .is_reverse = list->is_reverse,
+                                               .limit = list->separator.len == 0 ? list->limit : 0},
+                       list->revision, consistency, on_revision);
 }
 
 void service_list_fini(struct service_list *list)

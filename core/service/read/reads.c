@@ -71,7 +71,7 @@ bool reads_unhold(struct service_op *op)
     if (op->done != NULL)
         return true;
     if (op->is_closed)
-        op->front_end->release(op);
+        service__release(op);
     return false;
 }
 

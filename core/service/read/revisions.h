@@ -59,6 +59,12 @@ void service_unpin(struct service_op *op); /* fine without a pin */
 void service_await_revision(struct service_op *op, uint64_t revision,
                             enum service_consistency consistency, service_done_fn *done);
 
+/* The same for a read that shows users' keys.  A linearizable one of the present gets a revision at
+ * which its scope has no key whose TTL had passed.  If it has to end such keys, it may also fail as
+ * a write does. */
+void service_await_keys(struct service_op *op, const struct service_scope *scope, uint64_t revision,
+                        enum service_consistency consistency, service_done_fn *done);
+
 /* Waits until this node has applied a revision that is known to be committed, such as that of a
  * write.  DKV_EUNCERTAIN: not within the request timeout, or the node is stopping. */
 void service_await_applied(struct service_op *op, uint64_t revision, service_done_fn *done);

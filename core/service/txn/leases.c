@@ -3,6 +3,7 @@
 #include "service/txn/lease_share.h"
 #include "service/lock/lock_lease.h"
 #include "service/private.h"
+#include "service/read/expired.h"
 #include "service/auth/rights.h"
 
 /* --- grant and revoke --- */
@@ -75,10 +76,12 @@ static int take_record(struct service_lease *lease, struct dkv_slice key,
         return status;
     if (lock_lease_is_internal(&stored) || (lease->is_foreign && !lease->is_public))
         return SERVICE_ENOT_OWNER;
+    if (expired_may_exist(op) && kv_lease_is_expired(&stored, op->barrier.ttl_clock_ms))
+        return SERVICE_ENO_LEASE;
     buf_set(&lease->owner, stored.owner);
     lease->id = stored.id;
     lease->ttl_ms = stored.ttl_ms;
-    lease->remaining_ms = kv_lease_left_ms(stored, op->barrier.clock_ms, op->barrier.ages);
+    lease->remaining_ms = kv_lease_left_ms(stored, service_clock_of(op, &stored), op->barrier.ages);
     return DKV_OK;
 }
 
@@ -336,7 +339,8 @@ static bool on_listed(struct service_range *range, struct dkv_slice key,
     int status = take_record(lease, key, record);
 
     if (status != DKV_OK) {
-        lease->status = status == SERVICE_ENOT_OWNER ? DKV_OK : status;
+        lease->status =
+            status == SERVICE_ENOT_OWNER || status == SERVICE_ENO_LEASE ? DKV_OK : status;
         return lease->status == DKV_OK;
     }
     if (lease->limit != 0 && lease->count == lease->limit) {

@@ -300,7 +300,8 @@ void service_txn(struct service_op *op, struct service_txn *txn, service_done_fn
     else if (op->is_write)
         check_results(txn);
     else
-        service_await_revision(op, 0, txn->consistency, on_readable);
+        service_await_keys(op, &(struct service_scope){.txn = &txn->txn}, 0, txn->consistency,
+                           on_readable);
 }
 
 void service_txn_fini(struct service_txn *txn)

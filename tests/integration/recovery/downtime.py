@@ -7,10 +7,12 @@ import contextlib
 import http.client
 import json
 import os
+import re
 import shutil
 import time
 import unittest.mock
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import dkvctl
 from clocks import HOUR_S, YEAR_S, shifted_clock
@@ -67,6 +69,8 @@ def test_three_nodes_count_a_stop_and_a_backup_and_outvote_one_clock() -> None:
         await_hours_left(node, [0, 3, 1, 1])
         line = node.ask("GET", "/watch?key=code&since=" + since, lines=2).body.splitlines()[1]
         equal(json.loads(line)["events"], [{"type": "delete", "key": "code", "expired": True}])
+        log = Path(node.path + ".log")
+        wait_for(lambda: re.search(r"downtime.keys_ended.* downtime_ms=7\d{6} keys=1\b", log.read_text()), "the line")
 
         node = restart(cluster, *[3 * HOUR_S] * 3)
         await_hours_left(node, [0, 2, 1, 1])
@@ -130,21 +134,17 @@ def test_no_request_finds_an_expired_key_after_a_stop_a_restore_or_a_start_from_
         assert_first_requests_miss_the_code(cluster)
 
 
-def test_a_single_node_counts_a_stop_but_does_not_believe_a_clock_that_was_set() -> None:
+def test_a_single_node_counts_a_freeze_and_believes_its_clock_at_a_start() -> None:
     with Cluster(1, "lmdb", CONF) as cluster:
         node = cluster.leader()
         fill(node)
-        wait_for(lambda: os.path.exists(node.path + "/CLOCK"))
-        before_s = left_s(node, "code") - left_s(node, "granted")
-        node.put("brief", "", "?ttl=2s")
-        node.kill()
-        time.sleep(4)
-        node.start()
-        wait_for(node.listens)
+        node.put("brief", "", "?ttl=1s")
+        node.pause()
+        time.sleep(1.5)
+        node.resume()
         equal(node.get("brief"), None)
-        wait_for(lambda: left_s(node, "code") - left_s(node, "granted") < before_s - 2, "the counted stop")
-        for shift_s in YEAR_S, 0, -2 * HOUR_S, 0:
-            equal(hours_left(restart(cluster, shift_s)), [1, 5, 1, 1])
+        equal(hours_left(restart(cluster, -HOUR_S)), [1, 5, 1, 1])
+        equal(hours_left(restart(cluster, HOUR_S)), [0, 3, 1, 1])
 
 
 tap = Tap()

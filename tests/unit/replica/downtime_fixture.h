@@ -12,7 +12,14 @@
 #define START_MS INT64_C(1800000000000)
 #define HOUR_MS  INT64_C(3600000)
 
-enum { TTL_MS = 60000, DOWN_MS = 20000, SLACK_MS = 2500, KEY_SIZE = 16, PER_TXN = 50 };
+enum {
+    TTL_MS = 60000,
+    DOWN_MS = 20000,
+    SLACK_MS = 2500,
+    EXACT_MS = 250,
+    KEY_SIZE = 16,
+    PER_TXN = 50
+};
 enum { OF_KEY = 1, OF_LOCK, GRANTED, FURTHER };
 
 static int64_t errors_ms[REPLICAS_MAX];
@@ -23,17 +30,10 @@ static inline uint64_t read_clock(void *error_ms)
     return (uint64_t)(START_MS + *(int64_t *)error_ms) * 1000 + all->now_us;
 }
 
-static inline uint64_t steady_since_ms(void *ctx)
-{
-    (void)ctx;
-    return START_MS;
-}
-
 static inline void configure(struct replicas *replicas, uint32_t n, struct replica_config *config)
 {
     (void)replicas;
     config->wall_clock_us = read_clock(&errors_ms[n]);
-    config->steady_since_ms = steady_since_ms;
     config->backup_host = (struct backup_host){.wall_clock_us = read_clock, .ctx = &errors_ms[n]};
 }
 
@@ -95,18 +95,6 @@ static inline uint64_t put_key(uint32_t n)
 {
     put_keys(n, OF_KEY, 1, false);
     return all->now_us + MS(TTL_MS);
-}
-
-/* These nodes do not remember the version of a member that is down, unless the state shows it. */
-static inline uint32_t begin_with_version_8(void **state)
-{
-    uint32_t leader;
-
-    put_keys(begin(state), FURTHER, 1, false);
-    stop_for(DOWN_MS);
-    leader = start(all->count);
-    assert_true(all->nodes[leader].replica->state.needs_version_8);
-    return leader;
 }
 
 #endif

@@ -1,4 +1,4 @@
-/* Requests wait for the deletion of keys that have expired in a downtime, and for nothing else. */
+/* No request overtakes the count of a downtime, and a read that meets no TTL does not wait for it. */
 /* stages: full:gcc asan */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -12,146 +12,108 @@
 
 struct reader {
     struct request_barrier barrier;
-    uint32_t node;
     bool is_done;
-    uint64_t leases; /* that its node had when it passed */
 };
 
 static void on_read(struct request *request)
 {
-    struct reader *reader = container_of(request, struct reader, barrier.head);
-
-    reader->is_done = true;
-    reader->leases = all->nodes[reader->node].replica->state.leases;
+    container_of(request, struct reader, barrier.head)->is_done = true;
 }
 
-static void ask_read(struct reader *reader, uint32_t n)
+/* A read wants the TTL clock once it has met a key with a TTL. */
+static void ask_read(struct reader *reader, uint32_t n, bool wants_ttl_clock)
 {
-    *reader =
-        (struct reader){.barrier.head = {.kind = REQUEST_BARRIER, .done = on_read}, .node = n};
+    *reader = (struct reader){.barrier = {.head = {.kind = REQUEST_BARRIER, .done = on_read},
+                                          .wants_ttl_clock = wants_ttl_clock}};
     replica_ask(all->nodes[n].replica, &reader->barrier.head);
 }
 
-static void assert_read(const struct reader *reader, uint64_t leases)
+static void assert_passed(const struct reader *reader)
 {
     assert_true(reader->is_done);
     assert_int_equal(reader->barrier.head.status, DKV_OK);
-    assert_int_equal(reader->leases, leases);
+}
+
+/* The keys are deleted, or the barrier tells the service to look for them. */
+static void assert_finds_no_key(const struct reader *reader)
+{
+    const struct request_barrier *barrier = &reader->barrier;
+
+    assert_passed(reader);
+    assert_true(barrier->first_deadline_ms == UINT64_MAX ||
+                barrier->first_deadline_ms < barrier->ttl_clock_ms ||
+                (barrier->lacks_ttl_clock && !barrier->wants_ttl_clock));
 }
 
 /* No time passes. */
-static void assert_reads_at_once(uint32_t n, uint64_t leases)
+static void read_at_once(struct reader *reader, uint32_t n, bool wants_ttl_clock)
 {
-    struct reader reader;
-
-    ask_read(&reader, n);
+    ask_read(reader, n, wants_ttl_clock);
     replicas_settle(all);
-    assert_read(&reader, leases);
+    assert_passed(reader);
 }
 
 /* The write creates the key of OF_KEY, unless that exists. */
-static void assert_first_requests_find(uint32_t running, uint64_t leases)
+static void assert_first_requests_find_no_key(uint32_t running)
 {
-    struct reader readers[REPLICAS_MAX];
+    struct reader readers[2 * REPLICAS_MAX];
     struct client_write w;
 
     for (uint32_t n = 0; n < running; n++) {
-        replicas_start(all, n);
-        ask_read(&readers[n], n);
+        if (all->nodes[n].replica == NULL)
+            replicas_start(all, n);
+        ask_read(&readers[n], n, false);
+        ask_read(&readers[running + n], n, true);
     }
     replicas_create(all, 0, &w, "k1", "again");
     (void)replicas_leader(all);
-    replicas_run(all, MS(LATE_MS));
-    for (uint32_t n = 0; n < running; n++)
-        assert_read(&readers[n], leases);
+    replicas_run(all, MS(SLACK_MS));
+    for (uint32_t i = 0; i < 2 * running; i++)
+        assert_finds_no_key(&readers[i]);
     assert_answer(&w, DKV_OK);
     assert_int_equal(kv_result_outcome(&w.write.result), KV_OUTCOME_CREATED);
 }
 
 static void test_no_waiting_request_finds_a_key_that_has_ended_in_a_stop(void **state)
 {
-    uint32_t leader = begin(state);
-
-    (void)put_key(leader);
-    put_keys(leader, OF_LOCK, 1, true);
+    (void)put_key(begin(state));
     stop_for(HOUR_MS);
-    assert_first_requests_find(all->count, 1);
+    assert_first_requests_find_no_key(all->count);
+}
+
+static void test_no_waiting_request_finds_a_key_that_has_ended_in_a_freeze(void **state)
+{
+    (void)put_key(begin(state));
+    replicas_set_clock(all, all->now_us + MS(HOUR_MS));
+    for (uint32_t n = 0; n < all->count; n++)
+        (void)replica__now(all->nodes[n].replica);
+    assert_first_requests_find_no_key(all->count);
 }
 
 static void test_requests_do_not_wait_for_a_member_that_is_down(void **state)
 {
-    (void)put_key(begin_with_version_8(state));
+    struct reader reader;
+
+    (void)put_key(begin(state));
     stop_for(HOUR_MS);
-    assert_first_requests_find(2, 0);
+    read_at_once(&reader, start(2), true);
+    assert_finds_no_key(&reader);
 }
 
-static void test_requests_wait_briefly_for_a_deciding_clock(void **state)
+static void test_only_keys_with_a_ttl_wait_briefly_for_a_deciding_clock(void **state)
 {
-    struct reader reader;
+    struct reader plain, of_ttl;
     uint32_t leader;
 
-    (void)put_key(begin_with_version_8(state));
-    stop_for(HOUR_MS);
-    errors_ms[0] = -2 * HOUR_MS;
-    ask_read(&reader, start(2));
-    replicas_run(all, MS(SLACK_MS));
-    assert_read(&reader, 2);
-
-    stop_for(0);
-    errors_ms[0] = 0;
-    (void)put_key(start(3));
-    stop_for(HOUR_MS);
-    errors_ms[0] = -2 * HOUR_MS;
-    leader = start(2);
-    ask_read(&reader, leader);
-    replicas_run(all, MS(LATE_MS));
-    replicas_start(all, 2);
-    replicas_run(all, MS(LATE_MS));
-    assert_read(&reader, 0);
-}
-
-/* A machine without a battery continues from the time of its shutdown. */
-static void test_a_clock_that_shows_a_part_of_the_stop_is_outvoted_too(void **state)
-{
-    struct reader reader;
-
-    (void)put_key(begin_with_version_8(state));
-    stop_for(HOUR_MS);
-    errors_ms[0] = DOWN_MS - HOUR_MS;
-    ask_read(&reader, start(2));
-    replicas_run(all, MS(LATE_MS));
-    replicas_start(all, 2);
-    replicas_run(all, MS(LATE_MS));
-    assert_read(&reader, 0);
-}
-
-static void test_the_earlier_clock_decides_if_no_third_comes(void **state)
-{
-    struct reader reader;
-
-    (void)put_key(begin_with_version_8(state));
+    (void)put_key(begin(state));
     stop_for(HOUR_MS);
     errors_ms[0] = -HOUR_MS / 2;
-    ask_read(&reader, start(2));
+    leader = start(2);
+    ask_read(&of_ttl, leader, true);
+    read_at_once(&plain, leader, false);
+    assert_true(plain.barrier.lacks_ttl_clock && !of_ttl.is_done);
     replicas_run(all, MS(SLACK_MS));
-    assert_read(&reader, 0);
-}
-
-/* The key that ends is the first in the table, which one round does not reach. */
-static void test_requests_wait_for_the_ended_of_many_keys_and_the_others_age_too(void **state)
-{
-    enum { OTHERS = 9 * KV_EXPIRE_MAX };
-    uint32_t leader = begin(state);
-    uint64_t end_us;
-
-    (void)put_key(leader);
-    replicas_run(all, MS(DOWN_MS));
-    for (uint64_t lease = FURTHER; lease < FURTHER + OTHERS; lease += PER_TXN)
-        put_keys(leader, lease, PER_TXN, false);
-    end_us = all->now_us + MS(TTL_MS);
-    stop_for(TTL_MS - DOWN_MS / 2);
-    assert_first_requests_find(all->count, OTHERS);
-    assert_ends(all, replicas_leader(all), FURTHER, end_us, SLACK_MS);
+    assert_finds_no_key(&of_ttl);
 }
 
 static void fill_logs(uint32_t leader)
@@ -173,10 +135,13 @@ static void fill_logs(uint32_t leader)
 
 static void test_reads_go_on_while_the_log_has_no_room_for_a_delete(void **state)
 {
+    struct reader reader;
+
     (void)put_key(begin(state));
     fill_logs(0);
     stop_for(HOUR_MS);
-    assert_reads_at_once(start(1), 1);
+    read_at_once(&reader, start(1), true);
+    assert_finds_no_key(&reader);
     assert_true(replica__lacks_reserve(all->nodes[0].replica));
     fs_mem_set_capacity(all->nodes[0].fs, UINT64_MAX);
     assert_ends(all, 0, OF_KEY, all->now_us, SLACK_MS);
@@ -202,7 +167,7 @@ static void test_a_full_log_spends_its_reserve_on_a_key_that_has_ended(void **st
     replicas_run(all, MS(LATE_MS));
     assert_true(replica__lacks_space(all->nodes[leader].replica));
     assert_false(replica__lacks_reserve(all->nodes[leader].replica));
-    assert_reads_at_once(leader, 1);
+    assert_false(exists(all, leader, OF_KEY));
     for (uint32_t n = 0; n < all->count; n++)
         fs_mem_set_capacity(all->nodes[n].fs, UINT64_MAX);
     assert_ends(all, leader, FURTHER, end_us, SLACK_MS);
@@ -224,22 +189,12 @@ static uint32_t elect_with_slow_storage(void)
 static void test_reads_do_not_wait_after_a_failover(void **state)
 {
     uint32_t leader = begin(state);
+    struct reader reader;
 
     (void)put_key(leader);
     replicas_kill(all, leader);
-    assert_reads_at_once(elect_with_slow_storage(), 1);
-}
-
-static void test_reads_do_not_wait_where_no_key_has_a_ttl(void **state)
-{
-    uint32_t leader = begin(state);
-
-    grant(all, leader, GRANTED, TTL_MS);
-    stop_for(HOUR_MS);
-    for (uint32_t n = 0; n < all->count; n++)
-        replicas_start(all, n);
-    replicas_run(all, MS(LATE_MS));
-    assert_reads_at_once(elect_with_slow_storage(), 1);
+    read_at_once(&reader, elect_with_slow_storage(), true);
+    assert_true(reader.barrier.first_deadline_ms > reader.barrier.ttl_clock_ms);
 }
 
 static void test_the_heir_of_a_leader_whose_storage_hangs_ends_the_key(void **state)
@@ -251,11 +206,12 @@ static void test_the_heir_of_a_leader_whose_storage_hangs_ends_the_key(void **st
     stop_for(HOUR_MS);
     for (uint32_t n = 0; n < all->count; n++)
         replicas_start(all, n);
+    replicas_run(all, MS(LATE_MS));
     follower = elect_with_slow_storage();
-    ask_read(&reader, follower);
+    read_at_once(&reader, follower, false);
+    assert_finds_no_key(&reader);
     replicas_run(all, MS(DOWN_MS));
-    assert_true(reader.is_done && (reader.barrier.head.status != DKV_OK || reader.leases == 0));
-    assert_reads_at_once(follower, 0);
+    assert_false(exists(all, follower, OF_KEY));
 }
 
 static void save(uint32_t n, struct buf *file)
@@ -288,9 +244,9 @@ static void test_no_read_finds_a_key_that_has_ended_in_a_backup(void **state)
     for (uint64_t end_us = all->now_us + MS(SLACK_MS); all->now_us < end_us;) {
         for (uint32_t n = 0; n < all->count; n++) {
             if (readers[n].is_done)
-                assert_read(&readers[n], 0);
+                assert_finds_no_key(&readers[n]);
             if (readers[n].is_done || readers[n].barrier.head.done == NULL)
-                ask_read(&readers[n], n);
+                ask_read(&readers[n], n, false);
         }
         if (!replicas_step(all) || c.is_over)
             replicas_set_clock(all, all->now_us + MS(5));
@@ -299,40 +255,7 @@ static void test_no_read_finds_a_key_that_has_ended_in_a_backup(void **state)
     assert_true(c.is_over);
     assert_int_equal(c.request.head.status, DKV_OK);
     for (uint32_t n = 0; n < all->count; n++)
-        assert_read(&readers[n], 0);
-    buf_fini(&file);
-}
-
-/* The read is confirmed before the restore, and the leader's snapshot overtakes its index. */
-static void test_a_read_is_asked_again_if_its_node_has_passed_a_restore(void **state)
-{
-    struct buf file = {0};
-    uint32_t leader = save_key(state, &file), follower = (leader + 1) % 3;
-    struct client_backup c;
-    struct client_write w;
-    struct reader reader;
-    raft_index index;
-
-    all->nodes[follower].replica->config.limits.request_timeout_us = MS(TTL_MS);
-    all->nodes[follower].is_storage_slow = true;
-    for (int i = 0; i < 2; i++) {
-        replicas_write(all, leader, &w, "plain", "value");
-        replicas_settle(all);
-    }
-    ask_read(&reader, follower);
-    replicas_settle(all);
-    index = reader.barrier.index;
-    replicas_cut(all, follower, true);
-    replicas_fill(all, leader, "fill", 6 * LOG_SIZE);
-    assert_int_equal(restores_run(all, leader, &c, &file), DKV_OK);
-    replicas_cut(all, follower, false);
-    replicas_run(all, MS(SLACK_MS));
-    assert_false(reader.is_done);
-    all->nodes[follower].is_storage_slow = false;
-    replicas_run(all, MS(SLACK_MS));
-    assert_read(&reader, 0);
-    assert_true(reader.barrier.revision > all->nodes[leader].replica->state.base);
-    assert_true(reader.barrier.index > index);
+        assert_finds_no_key(&readers[n]);
     buf_fini(&file);
 }
 
@@ -358,46 +281,33 @@ static void test_the_next_leader_counts_the_age_of_a_backup(void **state)
     struct buf file = {0};
     uint32_t leader = save_key(state, &file);
     struct client_backup c;
-    struct reader reader;
-
-    ask_read(&reader, restore_with_slow_leader(leader, &c, &file));
-    replicas_kill(all, leader);
-    replicas_run(all, MS(SLACK_MS));
-    assert_read(&reader, 0);
-    buf_fini(&file);
-}
-
-static void test_reads_do_not_wait_for_the_leader_to_load_a_backup_without_ttls(void **state)
-{
-    uint32_t leader = begin(state);
-    struct buf file = {0};
-    struct client_backup c;
-
-    grant(all, leader, GRANTED, TTL_MS);
-    save(leader, &file);
-    replicas_run(all, MS(DOWN_MS));
-    assert_reads_at_once(restore_with_slow_leader(leader, &c, &file), 1);
-    all->nodes[leader].is_storage_slow = false;
-    assert_int_equal(restores_await(all, &c), DKV_OK);
-    buf_fini(&file);
-}
-
-static void test_reads_wait_only_so_long_for_a_leader_that_cannot_load_a_backup(void **state)
-{
-    struct buf file = {0};
-    struct client_backup c;
-    uint32_t leader = save_key(state, &file);
     uint32_t follower = restore_with_slow_leader(leader, &c, &file);
     struct reader reader;
 
-    ask_read(&reader, follower);
-    replicas_run(all, MS(LATE_MS));
-    assert_false(reader.is_done);
-    replicas_run(all, MS(2 * DOWN_MS));
-    assert_reads_at_once(follower, 1);
-    all->nodes[leader].is_storage_slow = false;
+    read_at_once(&reader, follower, false);
+    assert_true(reader.barrier.lacks_ttl_clock);
+    stop_for(0);
+    (void)start(all->count);
+    assert_false(exists(all, follower, OF_KEY));
+    buf_fini(&file);
+}
+
+/* The cluster has lost its majority long before the backup is saved. */
+static void test_a_stale_backup_ages_from_when_its_state_was_current(void **state)
+{
+    uint32_t leader = begin(state);
+    uint64_t end_us = put_key(leader);
+    struct buf file = {0};
+    struct client_backup c;
+
+    replicas_cut(all, leader, true);
+    replicas_run(all, MS(DOWN_MS));
+    save(leader, &file);
+    replicas_cut(all, leader, false);
     replicas_run(all, MS(SLACK_MS));
-    assert_reads_at_once(follower, 0);
+    leader = replicas_leader(all);
+    assert_int_equal(restores_run(all, leader, &c, &file), DKV_OK);
+    assert_ends(all, leader, OF_KEY, end_us, EXACT_MS);
     buf_fini(&file);
 }
 
@@ -529,22 +439,18 @@ int main(void)
     const struct CMUnitTest tests[] = {
         BOTH(test_no_waiting_request_finds_a_key_that_has_ended_in_a_stop),
         ONE_BOTH(test_no_waiting_request_finds_a_key_that_has_ended_in_a_stop),
+        DURABLE(test_no_waiting_request_finds_a_key_that_has_ended_in_a_freeze),
+        ONE_DURABLE(test_no_waiting_request_finds_a_key_that_has_ended_in_a_freeze),
         DURABLE(test_requests_do_not_wait_for_a_member_that_is_down),
-        DURABLE(test_requests_wait_briefly_for_a_deciding_clock),
-        DURABLE(test_a_clock_that_shows_a_part_of_the_stop_is_outvoted_too),
-        DURABLE(test_the_earlier_clock_decides_if_no_third_comes),
-        DURABLE(test_requests_wait_for_the_ended_of_many_keys_and_the_others_age_too),
+        DURABLE(test_only_keys_with_a_ttl_wait_briefly_for_a_deciding_clock),
         ONE_DURABLE(test_reads_go_on_while_the_log_has_no_room_for_a_delete),
         DURABLE(test_a_full_log_spends_its_reserve_on_a_key_that_has_ended),
         DURABLE(test_reads_do_not_wait_after_a_failover),
-        DURABLE(test_reads_do_not_wait_where_no_key_has_a_ttl),
         DURABLE(test_the_heir_of_a_leader_whose_storage_hangs_ends_the_key),
         DURABLE(test_no_read_finds_a_key_that_has_ended_in_a_backup),
         ONE_DURABLE(test_no_read_finds_a_key_that_has_ended_in_a_backup),
-        DURABLE(test_a_read_is_asked_again_if_its_node_has_passed_a_restore),
         DURABLE(test_the_next_leader_counts_the_age_of_a_backup),
-        DURABLE(test_reads_do_not_wait_for_the_leader_to_load_a_backup_without_ttls),
-        DURABLE(test_reads_wait_only_so_long_for_a_leader_that_cannot_load_a_backup),
+        DURABLE(test_a_stale_backup_ages_from_when_its_state_was_current),
         ONE_DURABLE(test_the_time_until_a_leader_serves_counts_too),
         DURABLE(test_a_kept_lock_is_renewed_throughout_a_long_restore),
         ONE_DURABLE(test_a_kept_lock_is_renewed_throughout_a_long_restore),

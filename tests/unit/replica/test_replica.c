@@ -88,7 +88,8 @@ static void heal(struct replicas *all, uint32_t a, uint32_t b)
     all->cut[a][b] = all->cut[b][a] = false;
 }
 
-/* Entries of both terms leave its log in one turn. */
+/* Entries of both terms leave its log in one turn.  A write of the second term has waited for those
+ * of the first to be applied, so the next leader takes it. */
 static void test_who_lost_proposals_of_two_terms_can_lead_again(void **state)
 {
     struct replicas *all = *state;
@@ -114,7 +115,7 @@ static void test_who_lost_proposals_of_two_terms_can_lead_again(void **state)
     replicas_cut(all, old, false);
     replicas_run(all, T_US);
     for (int i = 0; i < 11; i++)
-        assert_answer(&lost[i], DKV_EUNCERTAIN);
+        assert_answer(&lost[i], i < 10 ? DKV_EUNCERTAIN : DKV_OK);
     replicas_kill(all, 3 - old - next);
     (void)replica_resign(all->nodes[next].replica);
     replicas_run(all, 2 * T_US);

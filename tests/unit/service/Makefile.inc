@@ -70,3 +70,8 @@ check_PROGRAMS += tests/unit/service/test_revocation
 tests_unit_service_test_revocation_SOURCES = tests/unit/service/test_revocation.c $(service_fixture)
 tests_unit_service_test_revocation_CPPFLAGS = $(service_cppflags)
 tests_unit_service_test_revocation_LDADD = $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/service/test_expired
+tests_unit_service_test_expired_SOURCES = tests/unit/service/test_expired.c $(service_fixture)
+tests_unit_service_test_expired_CPPFLAGS = $(service_cppflags)
+tests_unit_service_test_expired_LDADD = $(UNIT_LIBS)

@@ -298,8 +298,8 @@ void range_read(struct rpc *rpc, Pb__RangeRequest *request, enum service_consist
     if (request->revision <= 0 && read->revision != 0)
         on_readable(&rpc->op, DKV_OK);
     else
-        service_await_revision(&rpc->op, read->revision,
-                               is_future(read) ? SERVICE_LINEARIZABLE : consistency, on_readable);
+        service_await_keys(&rpc->op, &(struct service_scope){.keys = read->keys}, read->revision,
+                           is_future(read) ? SERVICE_LINEARIZABLE : consistency, on_readable);
 }
 
 void range_read_fini(struct range_read *read)
