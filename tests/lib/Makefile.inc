@@ -14,7 +14,7 @@ libdkvtest_a_SOURCES = tests/lib/env_test.c tests/lib/env_test.h tests/lib/http_
     tests/sim/restore_clients.c tests/sim/txn_clients.c tests/sim/window.c \
     tests/sim/judged.h tests/sim/service/actors.c tests/sim/service/actors.h \
     tests/sim/service/admin.c tests/sim/service/changes.c tests/sim/service/changes.h \
-    tests/sim/service/appenders.c \
+    tests/sim/service/appenders.c tests/sim/service/sessions.c \
     tests/sim/service/holders.c tests/sim/service/readers.c tests/sim/service/watchers.c \
     tests/sim/undo_log.c tests/sim/undo_log.h tests/sim/slowness.c \
     tests/sim/faults.c tests/sim/partitions.c tests/sim/losses.c tests/sim/members.c \

@@ -83,6 +83,8 @@ static void to_process(struct node *n, const struct plan_item *item)
     case PLAN_JUMP:
         n->clock_us += item->amount;
         n->world->jumped_us += item->amount < JUMP_COUNTED_US ? item->amount : JUMP_COUNTED_US;
+        n->world->jumped_more_us +=
+            item->amount > JUMP_COUNTED_US ? item->amount - JUMP_COUNTED_US : 0;
         node_touch(n);
         node_touched(n);
         break;
@@ -133,9 +135,22 @@ static bool is_among(const struct plan_item *item, enum plan_verb first, enum pl
     return item->verb >= first && item->verb <= last;
 }
 
+static void set_clock(struct node *n, const struct plan_item *item)
+{
+    int64_t error_us =
+        item->verb == PLAN_CLOCK_AHEAD ? (int64_t)item->amount : -(int64_t)item->amount;
+
+    n->world->was_clock_set_back |= item->at_us > 0 && error_us < n->wall_error_us;
+    n->wall_error_us = error_us;
+}
+
 /* False: it was not done. */
 static bool to_node(struct node *n, const struct plan_item *item)
 {
+    if (is_among(item, PLAN_CLOCK_AHEAD, PLAN_CLOCK_BEHIND)) {
+        set_clock(n, item);
+        return true;
+    }
     if (is_among(item, PLAN_SLOW_DISK, PLAN_NO_SYNC)) {
         to_disk(n->world, n, item);
         return true;

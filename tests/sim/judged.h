@@ -25,34 +25,21 @@ enum judged {
     JUDGED_RIGHTS_LOST_SINCE, /* answers to a client whose rights the log had revoked by then */
     JUDGED_REVOKED_CALLS,     /* watches and operations that ended for lack of rights */
     JUDGED_FOREIGN_LEASES,
+    JUDGED_LIVE_SESSIONS,
+    JUDGED_ENDED_SESSIONS,
     JUDGED_TURNS, /* after the faults */
     JUDGED_COUNT
 };
 
 static inline const char *judged_name(int what)
 {
-    static const char *const names[JUDGED_COUNT] = {"events",
-                                                    "replayed_events",
-                                                    "progress",
-                                                    "reads",
-                                                    "past_reads",
-                                                    "writes",
-                                                    "txn_results",
-                                                    "repeated_writes",
-                                                    "appends",
-                                                    "followed_appends",
-                                                    "holders",
-                                                    "refused_puts",
-                                                    "locks_left",
-                                                    "names_taken",
-                                                    "leaders",
-                                                    "observations",
-                                                    "fences",
-                                                    "rights",
-                                                    "rights_lost_since",
-                                                    "revoked_calls",
-                                                    "foreign_leases",
-                                                    "turns"};
+    static const char *const names[JUDGED_COUNT] = {
+        "events",         "replayed_events",  "progress",          "reads",
+        "past_reads",     "writes",           "txn_results",       "repeated_writes",
+        "appends",        "followed_appends", "holders",           "refused_puts",
+        "locks_left",     "names_taken",      "leaders",           "observations",
+        "fences",         "rights",           "rights_lost_since", "revoked_calls",
+        "foreign_leases", "live_sessions",    "ended_sessions",    "turns"};
 
     return names[what];
 }

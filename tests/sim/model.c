@@ -54,7 +54,8 @@ uint64_t model_new_request(struct world *w)
         m->requests_max = m->requests_max == 0 ? 1 : 4 * m->requests_max;
         m->requests = xreallocarray(m->requests, m->requests_max, sizeof(*m->requests));
     }
-    m->requests[m->requests_count] = (struct model_request){.asked_us = model_now_us(w)};
+    m->requests[m->requests_count] =
+        (struct model_request){.asked_us = model_now_us(w), .jumped_more_us = w->jumped_more_us};
     return m->requests_count++;
 }
 
@@ -126,7 +127,11 @@ static enum kv_lease_clock decided_clock(const struct step *s, uint64_t id)
 static void check_promise(struct world *w, uint32_t node, const struct model_timer *timer,
                           uint64_t number)
 {
-    if (timer->expired_us != 0 && timer->expired_us < timer->promised_us)
+    const struct model_request *of = &w->model->requests[number];
+    bool counts_downtime = timer == &of->lease && of->clock != KV_CLOCK_LEASE;
+    uint64_t jumped_us = counts_downtime ? w->jumped_more_us - of->jumped_more_us : 0;
+
+    if (timer->expired_us != 0 && timer->expired_us + jumped_us < timer->promised_us)
         world_fail(w, node, "L-1: entry %llu ends the %s of request %llu too early, by %llu us",
                    U(timer->ended),
                    timer == &w->model->requests[number].lease ? "lease" : "receipt", U(number),

@@ -36,7 +36,8 @@ struct model_timer {
 };
 
 struct model_request {
-    uint64_t asked_us; /* by model_now_us, the first time */
+    uint64_t asked_us;       /* by model_now_us, the first time */
+    uint64_t jumped_more_us; /* of the world, at that time */
     struct model_timer lease, receipt;
     uint64_t ttl_ms;
     bool ends_when_empty;

@@ -66,6 +66,8 @@ static const char *const verbs[PLAN_VERBS] = {
     [PLAN_SERVES] = "serves",
     [PLAN_IS_FENCED] = "is-fenced",
     [PLAN_WAITS] = "waits",
+    [PLAN_CLOCK_AHEAD] = "clock-ahead",
+    [PLAN_CLOCK_BEHIND] = "clock-behind",
     [PLAN_BURST] = "burst",
 };
 
@@ -121,6 +123,7 @@ static const struct setting settings[] = {
     SETTING(tls, 0),
     SETTING(archive, 0),
     SETTING(service_clients, 0),
+    SETTING(session_clients, 0),
     SETTING(service_delays, 0),
     SETTING(range_deletes, 0),
     SETTING(sync_max_us, 0),

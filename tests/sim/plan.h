@@ -37,6 +37,7 @@ struct plan_settings {
 
     uint64_t history_bytes;   /* of the history's files on each node; 0: it has none */
     uint64_t service_clients; /* besides their admin; they need txn_percent */
+    uint64_t session_clients; /* so many of them keep keys with a TTL */
     uint64_t service_delays;  /* its requests, answers, reads and jobs wait by chance */
     uint64_t whole_history;   /* in the end each node must have all that is not compacted */
     uint64_t range_deletes;   /* clients also send deletes of a range that stand alone */
@@ -101,6 +102,8 @@ enum plan_verb {
     PLAN_SERVES,        /* nodes, amount: the plan expects them in the cluster with this number */
     PLAN_IS_FENCED,     /* the same, and that it is fenced */
     PLAN_WAITS,         /* the same, and that it neither serves nor is fenced */
+    PLAN_CLOCK_AHEAD,   /* node, amount: its time of day is so much ahead from now on */
+    PLAN_CLOCK_BEHIND,  /* the same, behind */
     PLAN_BURST,         /* for: clients are busy */
     PLAN_VERBS
 };

@@ -61,6 +61,8 @@ done
 check "$swarms seeds keep what is promised" "$sim" --jobs "$jobs" --minutes "$minutes" --seeds "1..$swarms"
 check "so does the service, for watches, locks, elections, transactions and rights" judges_the_service
 check "so do runs that are mostly calm" "$sim" --jobs "$jobs" --profile long --minutes "$minutes" --seeds 1..4
+check "after stops and freezes, no key with a TTL is served late or ends early" \
+    "$sim" --jobs "$jobs" --profile ttls --minutes 1 --seeds "1..$((runs / 4 + 5))"
 check "after two clusters have met, at most one acknowledges" \
     "$sim" --jobs "$jobs" --profile clusters --minutes 2 --seeds "1..$(((runs + 1) / 2))"
 check "each revision that is extracted from the archive equals the model's" \

@@ -93,6 +93,7 @@ struct node {
     uint32_t restless_turns;          /* in a row, each of which asked for the next at once */
     struct list applied;              /* worked, not done */
     uint64_t clock_us, clock_at_us;   /* its clock showed that, then */
+    int64_t wall_error_us;            /* of its time of day, with session_clients */
     uint64_t drift_ppm;               /* how much faster it goes */
     uint64_t paused_until_us, disk_until_us, store_until_us; /* stand still */
     uint64_t rest_until_us;                                  /* all of the disk but the log */
@@ -160,6 +161,8 @@ struct world {
     struct link links[NODES_MAX][NODES_MAX];  /* from, to */
     uint64_t loss_until_us, loss_ppm;
     uint64_t jumped_us;        /* what leaders may have counted of all jumps of clocks */
+    uint64_t jumped_more_us;   /* the rest of them, which counts as downtime */
+    bool was_clock_set_back;   /* Downtime may then be counted short. */
     raft_index progress_index; /* The commit index has been this since progress_us. */
     uint64_t progress_us;
     uint64_t progress_writes, acknowledged_us; /* likewise for totals.writes */

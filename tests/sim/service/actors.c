@@ -305,8 +305,11 @@ void actors_new(struct world *w)
     for (uint32_t i = 0; i < actors->count; i++) {
         const struct role *role =
             i == 0 ? &admin_role : roles[(i - 1) % (sizeof(roles) / sizeof(roles[0]))];
-        struct actor *a = actors->all[i] = xcalloc(1, role->size);
+        struct actor *a;
 
+        if (i + w->plan->settings.session_clients >= actors->count)
+            role = &session_role;
+        a = actors->all[i] = xcalloc(1, role->size);
         *a = (struct actor){.role = role, .world = w, .number = i, .acts_us = NEVER};
         a->is_user = i != 0 && (i + w->plan->settings.seed) % 3 == 0;
         (void)snprintf(a->name, sizeof(a->name), "c%u", i);

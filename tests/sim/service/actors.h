@@ -23,7 +23,7 @@ struct role {
 };
 
 extern const struct role admin_role, watcher_role, observer_role, locker_role, candidate_role,
-    reader_role, appender_role;
+    reader_role, appender_role, session_role;
 
 struct actor {
     const struct role *role;
