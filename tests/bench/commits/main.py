@@ -48,6 +48,9 @@ def measurements_of(options: argparse.Namespace) -> list[Measurement]:
                     [Row("CPU time of puts with a TTL, over plain ones"),
                      Row("CPU time of a start with TTLs, over Redis"), Row("memory with TTLs, over Redis")]),
         Measurement(partial(sessions.measure_expiry, options.storage), [Row("p99 while TTLs expire, over idle")]),
+        Measurement(partial(sessions.measure_outage, options.storage),
+                    [Row("ms from election to first get, after an outage that ends all TTLs"),
+                     Row("ms from election to first get, after an outage without TTLs")]),
     ]
     return (slow if options.rows else []) + [
         Measurement(partial(rates.small, options),

@@ -10,7 +10,9 @@ import tempfile
 import time
 from pathlib import Path
 from typing import Callable, Iterator
+from unittest import mock
 
+from clocks import DAY_S, shifted_clock
 from installed import InstalledNode, running
 from nodes import equal, wait_for
 from rounds import Figures
@@ -109,3 +111,26 @@ def measure_expiry(storage: str, prefix: str) -> Figures:
         time.sleep(max(0, deadline - IDLE_S - time.monotonic()))
         idle_s = p99_s(node, lambda: time.monotonic() < deadline - IDLE_S / 10)
         yield p99_s(node, lambda: node.ask("GET", "/node").json()["keys"] > 1) / idle_s
+
+
+def is_leader(node: InstalledNode) -> bool:
+    node.check_running()
+    return bool(node.listens() and node.ask("GET", "/node").json().get("role") == "leader")
+
+
+def measure_outage(storage: str, prefix: str) -> Figures:
+    """A day is a start with the clock ahead.  The second figure is that of keys without a TTL."""
+    for fields in {"ttl": "2h"}, {}:
+        with running(prefix, 1, storage) as cluster:
+            node = cluster.nodes[0]
+            node.put("flag", VALUE)
+            fill(node, fields.copy)
+            node.stop()
+            with mock.patch.dict(os.environ, shifted_clock(DAY_S)):
+                node.start(release=prefix)
+            while not is_leader(node):
+                time.sleep(PAUSE_S)
+            elected = time.monotonic()
+            equal(node.get("flag"), VALUE.encode())
+            yield (time.monotonic() - elected) * 1000
+            equal(node.get(next(batches())[0]), None if fields else VALUE.encode())
