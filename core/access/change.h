@@ -25,8 +25,8 @@ extern const char *const access_wish_members[];  /* ends with NULL */
 extern const char *const access_shown_members[]; /* read-only ones that GET adds */
 int access_wish_read(const char *name, const struct json_t *body, const struct access_hash *hash,
                      int64_t now_s, struct access_wish *wish_out, struct dkv_error *err);
-/* Refuses a rule that is certainly mistyped and not literal, and a deny outside every allow.  A rule
- * passes if it has the same fault in the token that is replaced (`old`, may be NULL). */
+/* Refuses a rule that is certainly mistyped, or a deny that may be, unless it is literal, and any
+ * deny outside every allow.  A rule passes if it has the same fault in `old`, which may be NULL. */
 int access_check_typos(const struct access_token *token, const struct access_token *old,
                        struct dkv_error *err);
 /* The same check, and the choice between the old secret, expiry and limit and the new ones.  A new

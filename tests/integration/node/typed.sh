@@ -92,6 +92,8 @@ as() {
 
 as "$token" PUT /access/tokens/t '{"rules": ["allow read *", "deny read a/, b/"]}'
 check "a mistyped rule is refused" refused 400 bad_body none 'second prefix'
+as "$token" PUT /access/tokens/t '{"rules": ["allow read *", "deny read all"]}'
+check "so is a deny that may be mistyped" refused 400 bad_body none 'not about all keys'
 as "$token" PUT /access/tokens/t '{"rules": ["allow read a/", "deny read b/"]}'
 check "so is a deny outside every allow" refused 400 bad_body none 'deny read a/b/'
 as "$token" PUT /access/tokens/t $'\xef\xbb\xbf''{"expires": "2999-01-01t01:00:00.5+01:00",

@@ -143,7 +143,7 @@ static void test_a_deny_outside_every_allow_gets_the_rule_that_was_meant(void **
 
 static void test_a_deny_that_meets_an_allow_is_accepted(void **state)
 {
-    static const char *const pairs[][2] = {{"allow read *", "deny read my docs/"},
+    static const char *const pairs[][2] = {{"allow read *", "deny read docs/"},
                                            {"allow read a/b/", "deny read a/"},
                                            {"allow read a/", "deny write a/b/"},
                                            {"allow admin a/", "deny read a/b/"},
@@ -154,6 +154,15 @@ static void test_a_deny_that_meets_an_allow_is_accepted(void **state)
         assert_int_equal(check_rules(json_pack("[s,s]", pairs[i][0], pairs[i][1]), NULL).status,
                          DKV_OK);
     assert_int_equal(check_rules(json_pack("[s]", "deny read a/"), NULL).status, DKV_EINVAL);
+}
+
+static void test_a_deny_within_an_allow_is_refused_if_it_may_be_mistyped(void **state)
+{
+    struct dkv_error err =
+        check_rules(json_pack("[s,s]", "allow read a/", "deny read a//secret/"), NULL);
+
+    (void)state;
+    assert_cause("a//secret/", err.text, "double slash");
 }
 
 static void test_only_a_deny_that_was_in_vain_before_may_stay_so(void **state)
@@ -228,6 +237,7 @@ int main(void)
         cmocka_unit_test(test_a_stored_rule_keeps_its_meaning),
         cmocka_unit_test(test_a_deny_outside_every_allow_gets_the_rule_that_was_meant),
         cmocka_unit_test(test_a_deny_that_meets_an_allow_is_accepted),
+        cmocka_unit_test(test_a_deny_within_an_allow_is_refused_if_it_may_be_mistyped),
         cmocka_unit_test(test_only_a_deny_that_was_in_vain_before_may_stay_so),
         cmocka_unit_test(test_every_spelling_of_a_time_is_the_same_time),
         cmocka_unit_test(test_bad_json_gets_its_cause),
