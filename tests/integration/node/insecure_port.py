@@ -67,10 +67,13 @@ def test_a_node_behind_nat_or_without_its_name_starts_and_warns() -> None:
             assert "set peer.listen" in log_of(node), log_of(node)
 
 
-def test_a_name_for_loopback_stands_for_the_network_of_the_members() -> None:
-    with running("debian.test", ", n2=192.0.2.2:8300"):
-        equal(wait_for(open_addresses), [PRIVATE])
-    with running("debian.test", ", n2=198.18.0.2:8300"):
+def test_a_name_for_loopback_or_nothing_stands_for_the_network_of_the_members() -> None:
+    for own in "debian.test", "unknown.test":
+        with running(own, ", n2=192.0.2.2:8300"):
+            equal(wait_for(open_addresses), [PRIVATE])
+        with running(own, ", n2=198.18.0.2:8300"):
+            equal(wait_for(open_addresses), [PRIVATE, PUBLIC])
+    with running("unknown.test", ", n2=localhost:8301"):
         equal(wait_for(open_addresses), [PRIVATE, PUBLIC])
 
 
