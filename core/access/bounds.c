@@ -20,6 +20,18 @@ bool access_is_bounded(const struct access_token *admin)
     return admin->expires_s != 0;
 }
 
+/* Releases before 0.12 recorded no maker, and their tokens keep their meaning. */
+bool access_is_denied_backup(const struct access_token *admin, bool restores)
+{
+    if (admin->maker == NULL || (!restores && (admin->rights & ACCESS_BACKUP) != 0))
+        return false;
+    for (size_t i = 0; i < admin->rules_count; i++) {
+        if (denies_keys(&admin->rules[i]) && (admin->rules[i].right == ACCESS_WRITE) == restores)
+            return true;
+    }
+    return false;
+}
+
 /* --- time --- */
 
 static bool outlives(const struct access_token *token, const struct access_token *admin)

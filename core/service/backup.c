@@ -14,6 +14,17 @@ static enum needs needs_of(const struct request_backup *request, enum backup_ste
     return step == BACKUP_READ || step == BACKUP_LIST ? NEEDS_BACKUP : NEEDS_ADMIN_OF_ALL;
 }
 
+static int admit(struct service_op *op, const struct request_backup *request, enum backup_step step)
+{
+    int status = service_admit(op, needs_of(request, step));
+
+    if (status != DKV_OK || step == BACKUP_LIST)
+        return status;
+    if (step == BACKUP_READ || step == BACKUP_READ_FILE)
+        return service_authorize_backup(op);
+    return service_authorize_restore(op, request->tokens == BACKUP_TOKENS_TAKE);
+}
+
 /* The first piece tells whose file it is.  ask() admits the others, because a client that leaves
  * during their read takes its credentials along. */
 static int admit_to_file(struct service_backup *backup)
@@ -23,7 +34,7 @@ static int admit_to_file(struct service_backup *backup)
 
     if (request->file.offset != request->data.len)
         return DKV_OK;
-    status = service_admit(backup->op, needs_of(request, BACKUP_READ_FILE));
+    status = admit(backup->op, request, BACKUP_READ_FILE);
     if (status == DKV_OK)
         service_audit(backup->op, "snapshot.save", request->file.name);
     return status;
@@ -36,7 +47,7 @@ static void admit_to_content(struct service_backup *backup)
 {
     struct service_op *op = backup->op;
 
-    backup->refusal = service_admit(op, NEEDS_BACKUP);
+    backup->refusal = admit(op, &backup->request, BACKUP_READ);
     if (backup->refusal != DKV_OK && backup->is_open)
         ask(op, backup, BACKUP_ABORT);
     else
@@ -70,12 +81,8 @@ static bool is_stopping(const struct service *service)
 
 static void ask(struct service_op *op, struct service_backup *backup, enum backup_step step)
 {
-    enum needs needs = needs_of(&backup->request, step);
-    int status = step == BACKUP_ABORT ? DKV_OK : service_admit(op, needs);
+    int status = step == BACKUP_ABORT ? DKV_OK : admit(op, &backup->request, step);
 
-    if (status == DKV_OK && (step == BACKUP_WRITE || step == BACKUP_RESTORE) &&
-        backup->request.tokens == BACKUP_TOKENS_TAKE)
-        status = service_authorize_all_tokens(op);
     backup->request.why[0] = '\0';
     /* A replica that stops may not answer any more, and ends its sessions by itself. */
     if (is_stopping(op->service)) {

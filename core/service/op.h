@@ -67,6 +67,8 @@ enum service_denial_reason {
     DENIED_PREFIX,    /* It lacks `right` on some keys that begin with `subject`. */
     DENIED_MEANWHILE, /* It has lost a right during a wait. */
     DENIED_TOKEN,     /* It may not manage the token named `subject`. */
+    DENIED_BACKUP,    /* It may not read or list some keys, which a backup would show. */
+    DENIED_RESTORE,   /* It may not write some keys, which a restore would replace. */
     DENIED_ALL_TOKENS /* It expires or is denied keys, so it may not replace all tokens. */
 };
 

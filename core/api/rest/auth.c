@@ -130,6 +130,15 @@ static void reply_forbidden(struct call *call)
             "token %.*s has a rule about keys on which this token lacks the permission admin",
             (int)denial->subject.len, (const char *)denial->subject.data);
         break;
+    case DENIED_BACKUP:
+        reply_problem(call, &problem_right,
+                      "a backup has keys that this token is denied; use a token with the rule "
+                      "\"allow backup *\"");
+        break;
+    case DENIED_RESTORE:
+        reply_problem(call, &problem_right,
+                      "a restore replaces keys that this token is denied; use the root token");
+        break;
     case DENIED_ALL_TOKENS:
         reply_problem(call, &problem_right,
                       "the backup's tokens could have more than yours, which expires or is denied "

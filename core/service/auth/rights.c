@@ -426,11 +426,22 @@ int service_authorize_stored_token(struct service_op *op, const struct access_to
                         (struct dkv_slice){token->name, strlen(token->name)});
 }
 
-int service_authorize_all_tokens(struct service_op *op)
+int service_authorize_backup(struct service_op *op)
 {
-    if (op->is_free || !access_is_bounded(current_caller(op)))
+    if (op->is_free || !access_is_denied_backup(current_caller(op), false))
         return DKV_OK;
-    return refuse_unlogged(op, DENIED_ALL_TOKENS);
+    return refuse_unlogged(op, DENIED_BACKUP);
+}
+
+int service_authorize_restore(struct service_op *op, bool takes_tokens)
+{
+    if (op->is_free)
+        return DKV_OK;
+    if (access_is_denied_backup(current_caller(op), true))
+        return refuse_unlogged(op, DENIED_RESTORE);
+    if (takes_tokens && access_is_bounded(current_caller(op)))
+        return refuse_unlogged(op, DENIED_ALL_TOKENS);
+    return DKV_OK;
 }
 
 void service_audit(const struct service_op *op, const char *action, const char *name)

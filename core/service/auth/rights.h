@@ -71,8 +71,9 @@ int service_authorize_new_token(struct service_op *op, const struct access_token
 /* The same for a token that is there, whose rules are nobody else's business. */
 int service_authorize_stored_token(struct service_op *op, const struct access_token *token);
 
-/* For an admin of all keys who replaces all tokens and users, which could be any. */
-int service_authorize_all_tokens(struct service_op *op);
+/* These follow the admission, and apply the caller's deny rules and expiry (access/bounds.h). */
+int service_authorize_backup(struct service_op *op);
+int service_authorize_restore(struct service_op *op, bool takes_tokens);
 
 /* A line in the log for a change that only an admin may ask for, when it is sent on.  `name` is that of the token
  * or member. */

@@ -250,6 +250,22 @@ static int write_draft(struct service *service, const struct access_edit *edit,
     return status;
 }
 
+/* A JWT bounds only tokens, because etcd's tools manage lasting users with JWTs of minutes. */
+static void describe_maker(const struct service_op *op, struct access_edit *edit)
+{
+    access_guard_describe_maker(op->service->backend->guard, op->caller, &edit->maker);
+    if (edit->token != NULL)
+        edit->maker.expires_s = op->caller_expires_s;
+}
+
+static int check_bounds(const struct service_op *op, struct service_edit *e)
+{
+    struct access_token admin = *op->caller;
+
+    admin.expires_s = e->edit.maker.expires_s;
+    return access_bounds_check(&admin, service_tokens(op->service), &e->edit, &e->why);
+}
+
 static void attempt(struct service_op *op, int status)
 {
     struct service_edit *e = op->compound;
@@ -258,13 +274,13 @@ static void attempt(struct service_op *op, int status)
     if (status == DKV_OK)
         status = authorize(op, &e->edit);
     if (status == DKV_OK && !op->is_free)
-        access_guard_describe_maker(op->service->backend->guard, op->caller, &e->edit.maker);
+        describe_maker(op, &e->edit);
     if (status == DKV_OK && e->edit.token != NULL)
         status = check_token(op, e);
     if (status == DKV_OK)
         status = write_draft(op->service, &e->edit, &text);
     if (text.len > 0 && !op->is_free)
-        status = access_bounds_check(op->caller, service_tokens(op->service), &e->edit, &e->why);
+        status = check_bounds(op, e);
     if (status != DKV_OK || text.len == 0) {
         buf_fini(&text);
         end_turn(op, e->done, status);

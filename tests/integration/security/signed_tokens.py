@@ -75,6 +75,18 @@ def check_algorithm(alg):
         node.stop()
 
 
+def test_a_token_ends_with_the_jwt_of_its_maker():
+    with UsersCluster(1, conf=f"[access]\njwt_key_file = {make_key('EdDSA')}.pub\n") as cluster:
+        node, jwt = cluster.nodes[0], sign("EdDSA", username="root", exp=7258118400)
+        cluster.gateway().enable()
+        made = node.ask_settled("PUT", "/access/tokens/t", {"rules": []}, token=jwt).json()
+        equal(made["expires"], "2200-01-01T00:00:00Z")
+        equal(node.ask_settled("PUT", "/access/tokens/t", {"rules": [], "expires": None}, token=jwt).status, 403)
+        cluster.gateway(token=jwt).add_user("app", ("READ", b"k"))
+        assert "expires" not in node.ask_settled("GET", "/access/users/app", token=jwt).json()
+        node.stop()
+
+
 def test_wrong_signatures_are_refused_also_beyond_the_budget():
     with UsersCluster(1, conf=f"[access]\njwt_key_file = {make_key('slow')}.pub\n") as cluster:
         root = cluster.gateway().enable()
@@ -103,6 +115,7 @@ def test_a_bad_key_file_is_a_configuration_error():
 tap = Tap()
 for algorithm in "RS256", "PS384", "ES256", "EdDSA":
     tap.run(check_algorithm, algorithm, name=algorithm)
+tap.run(test_a_token_ends_with_the_jwt_of_its_maker)
 tap.run(test_wrong_signatures_are_refused_also_beyond_the_budget)
 tap.run(test_a_bad_key_file_is_a_configuration_error)
 tap.finish()
