@@ -182,7 +182,7 @@ const struct flag flags[FLAG_COUNT] = {
     [FLAG_UNCHECKED] = {"force", TYPE_SWITCH,
         .help = "Go on without the nodes and clients that are behind. This can lock them out."},
     [FLAG_KEEP] = {"keep", TYPE_TEXT, "NAME",
-        .help = "Confirm a token, or user:NAME, that may come from an exposed root token. Repeatable."},
+        .help = "Confirm a token, or user:NAME, that may come from the exposed secret. Repeatable."},
     [FLAG_HTTP_PORT] = {"http-port", TYPE_NUMBER, "PORT", "The port of the REST API and the web UI.",
         .fallback = "8500", .min = 1, .max = UINT16_MAX},
     [FLAG_ETCD_PORT] = {"etcd-port", TYPE_NUMBER, "PORT", "The port of etcd's API; 0 for none.",

@@ -246,7 +246,8 @@ const struct command commands[] = {
                 "and dkvd --setup with the new bundles carries the revocation. For a node it is "
                 "4, with the steps to take, until the root token and the archive's key that the "
                 "node has are replaced, and each token and user that may come from that root "
-                "token is revoked or confirmed with --keep."},
+                "token is revoked or confirmed with --keep. The latter holds for a client that is "
+                "an admin too."},
     {.name = "bundle rotate-ca", .operands = "[FILE...]", .run = run_bundle_rotate_ca,
      .is_offline = true, .flags = FLAGS(FLAG_DIR, FLAG_TARGET, FLAG_UNCHECKED),
      .summary = "Replace the CA step by step, also if its key is lost",

@@ -111,37 +111,92 @@ int exposed_check(struct directory *d, const char *name)
     return exit;
 }
 
-/* --- what the exposed root token has made --- */
+/* --- what an exposed secret has made --- */
 
 struct review {
     const char *const *kept;
+    const char *client;      /* whose certificate is exposed; NULL for a node's root token */
     struct fingerprint root; /* of the present root token, which no revoked machine has */
-    struct buf lines, flags; /* for those that are neither from it nor confirmed */
+    json_t *holders;         /* all tokens, and all users with "user:" before their names */
+    struct buf lines, flags; /* for those that are neither cleared nor confirmed */
 };
 
-/* A token of release 0.11 has no origin, so it may come from any root token. */
-static bool is_from(const json_t *holder, const struct fingerprint *root)
+static int fetch_holders(struct ctl *ctl, struct review *r, const char *list, const char *prefix)
+{
+    struct call call = {0};
+    int exit;
+
+    call_path(&call, "/access/", slice_of(list));
+    exit = client_do(&ctl->client, &call);
+    FOR_EACH_JSON (holder, json_object_get(call.json, list)) {
+        json_object_set_new(holder, "name",
+                            json_sprintf("%s%s", prefix, field_text(holder, "name")));
+        json_array_append(r->holders, holder);
+    }
+    call_fini(&call);
+    return exit;
+}
+
+static bool is_admin(const json_t *holder)
+{
+    static const char admin[] = "allow admin ";
+
+    FOR_EACH_JSON (rule, json_object_get(holder, "rules")) {
+        const char *text =
+            json_is_string(rule) ? json_string_value(rule) : field_text(rule, "literal");
+
+        if (strncmp(text, admin, strlen(admin)) == 0)
+            return true;
+    }
+    FOR_EACH_JSON (role, json_object_get(holder, "roles")) {
+        if (json_is_string(role) && strcmp(json_string_value(role), "root") == 0)
+            return true;
+    }
+    return false;
+}
+
+/* The client's own token may be gone already, and then only a maker tells. */
+static bool client_was_admin(const struct review *r)
+{
+    struct path user = path_format("user:%s", r->client);
+
+    FOR_EACH_JSON (holder, r->holders) {
+        if (field_is(holder, "maker", r->client) || field_is(holder, "maker", user.text))
+            return true;
+        if ((field_is(holder, "certificate", r->client) || field_is(holder, "name", user.text)) &&
+            is_admin(holder))
+            return true;
+    }
+    return false;
+}
+
+/* Users and the tokens of release 0.11 have no origin, so they may come from any secret.  So may
+ * the token of another admin, because a revoked maker breaks the chain. */
+static bool is_cleared(const struct review *r, const json_t *holder)
 {
     const char *origin = field_text(holder, "origin");
 
-    return origin[0] != '\0' && strncmp(root->text, origin, strlen(origin)) == 0;
+    if (r->client != NULL)
+        return field_is(holder, "certificate", r->client) ||
+               (origin[0] != '\0' && field_is(holder, "maker", "root"));
+    return origin[0] != '\0' && strncmp(r->root.text, origin, strlen(origin)) == 0;
 }
 
-static void review_one(struct review *r, const json_t *holder, const char *prefix)
+static void review_one(struct review *r, const json_t *holder)
 {
-    struct path name = path_format("%s%s", prefix, field_text(holder, "name"));
+    const char *name = field_text(holder, "name");
     bool is_kept = false;
 
-    if (is_from(holder, &r->root) || remote_has_expired(holder))
+    if (is_cleared(r, holder) || remote_has_expired(holder))
         return;
     for (size_t i = 0; r->kept[i] != NULL; i++)
-        is_kept |= strcmp(r->kept[i], name.text) == 0;
+        is_kept |= strcmp(r->kept[i], name) == 0;
     buf_add_text(&r->flags, " --keep ");
-    shell_add_word(&r->flags, slice_of(name.text));
+    shell_add_word(&r->flags, slice_of(name));
     if (is_kept)
         return;
     buf_add_text(&r->lines, "  ");
-    escape_line(&r->lines, slice_of(name.text));
+    escape_line(&r->lines, slice_of(name));
     if (field_exists(holder, "maker")) {
         buf_add_text(&r->lines, ", made by ");
         escape_line(&r->lines, slice_of(field_text(holder, "maker")));
@@ -149,21 +204,6 @@ static void review_one(struct review *r, const json_t *holder, const char *prefi
     if (field_exists(holder, "created"))
         buf_addf(&r->lines, ", at %s", field_text(holder, "created"));
     buf_add_u8(&r->lines, '\n');
-}
-
-static int review_all(struct ctl *ctl, struct review *r, const char *list, const char *prefix)
-{
-    struct call call = {0};
-    const json_t *all;
-    int exit;
-
-    call_path(&call, "/access/", slice_of(list));
-    exit = client_do(&ctl->client, &call);
-    all = json_object_get(call.json, list);
-    for (size_t i = 0; exit == CTL_OK && i < json_array_size(all); i++)
-        review_one(r, json_array_get(all, i), prefix);
-    call_fini(&call);
-    return exit;
 }
 
 static int refuse_tokens(const struct directory *d, const char *name, struct review *r)
@@ -174,36 +214,53 @@ static int refuse_tokens(const struct directory *d, const char *name, struct rev
 
     say_error(
         CTL_CONDITION,
-        "the revocation is not complete, because these may come from the root token that the "
-        "machine of %s had:\n%sRevoke each one that you do not know, or for a user take "
-        "\"user delete\":\n  %s\nThen confirm the others, and leave out the revoked ones:\n  %s%s",
-        name, buf_to_text(&r->lines), revocation, repetition, buf_to_text(&r->flags));
+        "the revocation is not complete, because these may come from the %s of %s:\n%sRevoke each "
+        "one that you do not know, or for a user take \"user delete\":\n  %s\nThen confirm the "
+        "others, and leave out the revoked ones:\n  %s%s",
+        r->client != NULL ? "certificate" : "root token on the machine", name,
+        buf_to_text(&r->lines), revocation, repetition, buf_to_text(&r->flags));
     free(revocation);
     free(repetition);
     return CTL_CONDITION;
 }
 
+static int review_all(struct ctl *ctl, const struct directory *d, const char *name,
+                      struct review *r)
+{
+    int exit = fetch_holders(ctl, r, "tokens", "");
+
+    if (exit == CTL_OK)
+        exit = fetch_holders(ctl, r, "users", "user:");
+    if (exit != CTL_OK)
+        return say_error(exit, "the tokens that %s may have made are not checked; repeat this",
+                         name);
+    if (r->client != NULL && !client_was_admin(r))
+        return CTL_OK;
+    FOR_EACH_JSON (holder, r->holders)
+        review_one(r, holder);
+    return r->lines.len > 0 ? refuse_tokens(d, name, r) : CTL_OK;
+}
+
 int exposed_check_tokens(struct ctl *ctl, struct directory *d, const char *name)
 {
     json_t *record = record_of(d, name);
-    struct review r = {.kept = ctl->args.kept};
+    struct review r = {.kept = ctl->args.kept, .client = record == NULL ? name : NULL};
     struct bundle secrets = {0};
     int exit;
 
-    if (record == NULL || field_is_true(record, "reviewed"))
+    if (field_is_true(record, "reviewed"))
         return CTL_OK;
     exit = directory_read_secrets(d, NULL, &secrets);
-    r.root = lineage_first(secrets.lineage, LINEAGE_CURRENT, LINEAGE_TOKEN);
+    if (exit == CTL_OK)
+        r.root = lineage_first(secrets.lineage, LINEAGE_CURRENT, LINEAGE_TOKEN);
     bundle_fini(&secrets);
+    r.holders = json_array();
     if (exit == CTL_OK)
-        exit = review_all(ctl, &r, "tokens", "");
-    if (exit == CTL_OK)
-        exit = review_all(ctl, &r, "users", "user:");
-    if (exit == CTL_OK && r.lines.len > 0)
-        exit = refuse_tokens(d, name, &r);
+        exit = review_all(ctl, d, name, &r);
+    json_decref(r.holders);
     buf_fini(&r.lines);
     buf_fini(&r.flags);
-    if (exit != CTL_OK)
+    if (exit != CTL_OK || record == NULL)
         return exit;
     json_object_set_new(record, "reviewed", json_true());
     return directory_publish(d);

@@ -13,8 +13,8 @@ bool exposed_has(const struct directory *d, const struct bundle *secrets, enum l
 /* CTL_CONDITION, with the steps to take, while the machine of `name` has a current secret. */
 int exposed_check(struct directory *d, const char *name);
 /* Follows that check, and asks the cluster through ctl->client.  CTL_CONDITION, with the steps to
- * take, while a token or user may come from the machine's root token and --keep does not name it.
- * Once it has passed, it does so for good. */
+ * take, while a token or user may come from the machine's root token, or from a client that was
+ * an admin, and --keep does not name it.  Once a node has passed, it does so for good. */
 int exposed_check_tokens(struct ctl *ctl, struct directory *d, const char *name);
 
 #endif

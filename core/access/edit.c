@@ -217,7 +217,9 @@ static int add_user(struct access_draft *d, const struct access_edit *edit)
     else
         set_verifier(user, edit->verifier);
     (void)set_limit(d, user, edit->max_writes);
-    access_maker_write(user, &edit->maker);
+    /* A user has no origin, since any admin of all keys can set its password, also on 0.11. */
+    if (edit->maker.name[0] != '\0')
+        json_object_set_new(user, "maker", json_string(edit->maker.name));
     if (access_edit_sets_user_expiry(edit)) {
         json_object_set_new(user, "expires", json_integer(edit->maker.expires_s));
         access_document_upgrade(&d->document, ACCESS_VERSION_USER_EXPIRY);
@@ -241,7 +243,6 @@ static int set_password(struct access_draft *d, const struct access_edit *edit)
         return ACCESS_ENO_USER;
     if (!edit->is_certificate_only || !json_is_true(json_object_get(user, "no_password")))
         set_verifier(user, edit->verifier);
-    access_origin_merge(user, edit->maker.origin);
     return changed(d);
 }
 
@@ -256,7 +257,6 @@ static int grant_role(struct access_draft *d, const struct access_edit *edit)
     if (index_of(roles, edit->role) != SIZE_MAX)
         return DKV_OK;
     json_array_append_new(roles, json_string(edit->role));
-    access_origin_merge(open_item(d, ACCESS_USERS, edit->user), edit->maker.origin);
     return changed(d);
 }
 

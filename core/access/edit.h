@@ -38,7 +38,7 @@ struct access_edit {
     bool replaces_only_first;
     uint32_t max_writes;       /* USER_ADD and *_LIMIT; 0: no limit */
     struct access_wish *wish;  /* TOKEN_PUT */
-    struct access_maker maker; /* USER_*; a new user gets its expiry */
+    struct access_maker maker; /* USER_ADD: the user gets its expiry */
     int64_t now_s;             /* TOKEN_*: tokens that expired long before this are removed */
 };
 

@@ -8,7 +8,7 @@
  * "literal" lists the indexes of the rules whose author has confirmed an unusual prefix.
  * Version 2 adds the right backup, and users and roles under "auth" (access/users.h).
  * Version 3 adds "max_writes" to tokens and users, and version 4 "expires" to users.
- * "maker" and "origin" grant nothing, so any version may have them.
+ * Any version may have "maker" and "origin", which older releases ignore.
  *
  * A table never changes once it is made, so any thread may read it. */
 #ifndef ACCESS_TABLE_H
@@ -28,7 +28,7 @@ static inline size_t access_document_max(size_t value_max)
     return value_max < ACCESS_DOCUMENT_MAX ? value_max : ACCESS_DOCUMENT_MAX;
 }
 
-/* An origin names the root token from which a token or user descends, through any number of admins.
+/* An origin names the root token from which a token descends, through any number of admin tokens.
  * It is the beginning of that secret's fingerprint. */
 enum { ACCESS_ORIGIN_BYTES = 8, ACCESS_MAKER_SIZE = 256 };
 

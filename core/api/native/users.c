@@ -138,7 +138,6 @@ static void add_user(struct buf *to, const struct access_user *user)
         add_optional(to, "expires", expires);
     }
     add_optional(to, "maker", user->token.maker);
-    add_optional(to, "origin", user->token.origin);
     buf_addf(to, ",\"has_password\":%s,\"roles\":[", user->salt != NULL ? "true" : "false");
     for (size_t i = 0; i < user->roles_count; i++) {
         json_bytes_separate(to);

@@ -68,7 +68,7 @@ def test_a_user_does_not_outlive_its_maker(node: Node) -> None:
         ask(node, token, "PUT /access/users/lasting/roles/guest", 403)
         ask(node, token, "POST /access/roles/lasting/grant", 403, {"type": "read", "prefix": "d/"}, "lasting")
     token = make(node, guest, "of-guest")
-    equal((token["expires"], token["maker"]), (END, "user:guest"))
+    equal((token["expires"], token["maker"], token.get("origin")), (END, "user:guest", None))
     ask(node, admin, "DELETE /access/users/lasting", 204)
 
 
@@ -113,6 +113,20 @@ def test_a_bounded_admin_cannot_replace_all_tokens_or_open_the_cluster(node: Nod
         ask(node, admin, "PUT /snapshot?tokens=backup", 403, backup, "tokens=keep")
     ask(node, admins[0], "PUT /snapshot?tokens=keep", 200, backup)
     ask(node, True, "PUT /access/auth", 204, {"enabled": False})
+
+
+def test_a_backup_does_not_lead_around_a_deny(node: Node) -> None:
+    backup = node.ask_settled("GET", "/snapshot").body
+    for right in "read", "list":
+        admin = make(node, True, "no-" + right, "allow admin *", f"deny {right} g/")["token"]
+        ask(node, admin, "GET /snapshot", 403, says="allow backup *")
+        equal(cluster.gateway(token=admin).send("maintenance/snapshot").getresponse().status, 403)
+    saver = make(node, True, "saver", "allow admin *", "deny read g/", "allow backup *")["token"]
+    admin = make(node, True, "no-write", "allow admin *", "deny write g/")["token"]
+    for token in saver, admin:
+        equal(node.ask_settled("GET", "/snapshot", token=token).status, 200)
+    ask(node, admin, "PUT /snapshot?tokens=keep", 403, backup, "denied")
+    ask(node, saver, "PUT /snapshot?tokens=keep", 200, backup)
 
 
 def test_the_list_shows_the_maker(node: Node) -> None:

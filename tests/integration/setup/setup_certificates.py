@@ -155,6 +155,20 @@ def test_a_node_is_revoked_only_when_its_machine_opens_nothing():
     equal(admin("get", "first"), "v")
 
 
+def test_an_admin_client_is_revoked_only_with_what_it_has_made():
+    init("n1=127.0.0.1")
+    install("n1")
+    admin("token", "create", "of-root", "allow read a/")
+    bundle("client", "ops", "allow admin a/")
+    bundle("client", "app", "allow read a/")
+    run(DKVCTL, "--config=prod/clients/ops/dkvctl.conf", "token", "create", "of-ops", "allow read a/")
+    bundle("revoke", "app")
+    bundle_exits(4, "of-ops, made by ops", "revoke", "ops")
+    admin("token", "revoke", "ops")
+    bundle_exits(4, "of-ops, made by ops", "revoke", "ops")
+    bundle("revoke", "ops", "--keep=of-ops")
+
+
 def test_a_revoked_pod_has_the_keys_of_all_pods():
     run(DKVCTL, "init", "--dir=prod", "--target=kubernetes")
     ours = [node | {"http": HTTP} for node in plan()["nodes"]]
@@ -243,8 +257,8 @@ def test_nothing_grants_all_keys_by_omission():
     equal(admin("role", "list", "r", "-o", "raw").split(), ["r", "read", "all"])
     admin("role", "revoke", "--prefix", "r", "")
     create = DKVCTL, "--config=prod/admin.conf", "token", "create", "t", "allow read *"
-    refused(1, "literal", *create, "deny read irc/#")
-    run(*create, '{"literal": "deny read irc/#"}')
+    refused(1, "literal", *create, "deny read my docs/")
+    run(*create, '{"literal": "deny read my docs/"}')
 
 
 run_tests(globals())

@@ -28,7 +28,7 @@ def test_users_keep_their_expiry_and_maker() -> None:
         node.stop()
         cluster.start()
         admin, user = (node.ask_settled("GET", "/access/" + path).json() for path in ("tokens/deputy", "users/guest"))
-        equal((admin["maker"], user["maker"], user["origin"]), ("root", "deputy", admin["origin"]))
+        equal((admin["maker"], user["maker"], len(admin["origin"])), ("root", "deputy", 16))
         login = node.ask_settled("POST", "/access/login", GUEST, token=None).json()["token"]
         equal(node.ask_settled("GET", "/access/self", token=login).json()["expires"], END)
 
