@@ -331,13 +331,31 @@ static void a_limit_on_the_memory_of_clients(void **state)
     store_shut(f);
     server_say(f, "ACL SETUSER default -client|no-evict");
     expect_refusal(f, DKV_EINVAL, "CONFIG SET maxmemory-clients");
-    /* Now only a write can show the limit. */
+    /* Now only a lost connection can show the limit. */
+    server_say(f, "CONFIG SET maxmemory-clients 2500kb");
     server_say(f, "ACL SETUSER default -config");
     store_open(f);
-    WAIT_FOR(f, put_large_values(f, 3) != DKV_OK && explains(f, "allow CLIENT NO-EVICT"));
-    server_say(f, "ACL SETUSER default +client|no-evict");
+    WAIT_FOR(f, list(f, 13) == DKV_OK);
+    store_shut(f);
+    store_open(f);
     WAIT_FOR(f, put_large_values(f, 3) == DKV_OK);
+    WAIT_FOR(f, server_say(f, "EVAL %s 0", "return #redis.call('KEYS', '*:new')") == 0);
     assert_true(explains(f, NULL));
+}
+
+static void a_limit_on_requests_is_lowered(void **state)
+{
+    struct fixture *f = *state;
+
+    fill(f);
+    server_say(f, "CONFIG SET client-query-buffer-limit 1mb");
+    WAIT_FOR(f, put_large_values(f, 2) == DKV_OK);
+    assert_int_equal(list(f, 13), DKV_OK);
+    server_say(f, "CONFIG SET client-query-buffer-limit 1gb");
+    store_shut(f);
+    store_open(f);
+    server_say(f, "CONFIG SET proto-max-bulk-len 1mb");
+    WAIT_FOR(f, put_large_values(f, 3) == DKV_OK);
 }
 
 /* The ACLs of 0.10 did not name this command. */
@@ -391,6 +409,7 @@ static int run(void)
         TEST(optional_commands_may_be_renamed),
         TEST(optional_commands_may_be_revoked),
         TEST(a_limit_on_the_memory_of_clients),
+        TEST(a_limit_on_requests_is_lowered),
         TEST(only_reverse_scans_need_their_command),
         TEST(a_volatile_policy),
     };

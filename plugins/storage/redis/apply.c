@@ -1,12 +1,16 @@
 /* Batches.  One script does all of a batch, if the content is at the state that the batch follows. */
 #include "apply.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/storage.h"
 
-enum { TRIES_MAX = 6, DROPPED_TRIES_MAX = 3, RUN_TEXT_MAX = 24 };
+enum { TRIES_MAX = 6, RUN_TEXT_MAX = 24 };
+
+/* Each limit of Redis on a client's requests is at least twice as large. */
+enum { PIECE_BYTES = 64 << 10 };
 
 /* "P12D3": how many mutations of one kind follow each other. */
 static bool describe_runs(struct apply_call *call)
@@ -94,12 +98,46 @@ static void remove_earlier_copies(struct redis_store *store)
     link_end_unanswered(store->home);
 }
 
+/* Stores the mutations of a large batch ahead of its script, and gives the number of commands.  The
+ * hash is that of restores, during which nothing is applied. */
+static unsigned write_pieces(struct apply_call *call, struct wire *wire, const struct meta *after)
+{
+    struct wire whole = {0};
+    unsigned count = 0;
+
+    call->bytes = write_mutations(&whole, call->apply);
+    wire->is_short |= whole.is_short;
+    for (size_t at = 0; whole.len > PIECE_BYTES && at < whole.len; at += PIECE_BYTES) {
+        size_t len = whole.len - at < PIECE_BYTES ? whole.len - at : PIECE_BYTES;
+        char field[META_MAX + RUN_TEXT_MAX];
+
+        (void)snprintf(field, sizeof(field), "%.*s %u", (int)after->len, after->text, ++count);
+        script_write_piece(wire, call->store->keys[KEY_NEW], field,
+                           (struct dkv_slice){whole.data + at, len});
+    }
+    wire_free(&whole);
+    call->has_pieces |= count > 0;
+    return count;
+}
+
+static void remove_pieces(struct apply_call *call)
+{
+    struct wire *wire = call->has_pieces ? link_begin(call->store->home) : NULL;
+
+    if (wire == NULL)
+        return;
+    wire_command(wire, "UNLINK", call->store->keys[KEY_NEW], NULL);
+    link_end_unanswered(call->store->home);
+    call->has_pieces = false;
+}
+
 /* DKV_PENDING, or why it was not sent. */
 static int send_batch(struct apply_call *call)
 {
     struct redis_store *store = call->store;
     struct wire *wire = link_begin(store->home);
     struct meta before, after, snapshot;
+    unsigned pieces, keys;
 
     if (wire == NULL || call->tries++ == TRIES_MAX)
         return DKV_EUNAVAIL;
@@ -108,16 +146,21 @@ static int send_batch(struct apply_call *call)
     (void)pthread_mutex_unlock(&store->lock);
     meta_write(&before, call->before, store->owner);
     meta_write(&after, moment_after(call), store->owner);
+    pieces = store_may_be_limited(store) ? write_pieces(call, wire, &after) : 0;
+    keys = snapshot.len == 0 ? 2 : 4;
     script_begin(wire, call->is_unknown ? NULL : &store->scripts, SCRIPT_APPLY,
-                 (struct script_keys){store->keys, snapshot.len == 0 ? 2 : 4},
-                 5 + count_arguments(call->apply));
+                 (struct script_keys){store->keys, pieces > 0 ? KEY_NEW + 1 : keys},
+                 5 + (pieces > 0 ? 1 : count_arguments(call->apply)));
     wire_add(wire, before.text, before.len);
     wire_add(wire, after.text, after.len);
     wire_add_text(wire, call->runs);
     wire_add(wire, snapshot.text, snapshot.len);
     wire_add_text(wire, memory_mode(call));
-    call->bytes = write_mutations(wire, call->apply);
-    return link_end(store->home, &call->request, 1) ? DKV_PENDING : DKV_EUNAVAIL;
+    if (pieces > 0)
+        wire_add_number(wire, pieces);
+    else
+        call->bytes = write_mutations(wire, call->apply);
+    return link_end(store->home, &call->request, pieces + 1) ? DKV_PENDING : DKV_EUNAVAIL;
 }
 
 static int succeed(struct apply_call *call, bool is_repeated)
@@ -126,7 +169,6 @@ static int succeed(struct apply_call *call, bool is_repeated)
 
     store_set_moment(store, moment_after(call));
     store->uncertain = 0;
-    store->dropped_tries = 0;
     store->stats.batches++;
     store->stats.batches_repeated += is_repeated;
     store_accepted(store, true);
@@ -143,6 +185,9 @@ static int on_refusal(struct apply_call *call, const char *text)
         call->is_unknown = true;
         return send_batch(call);
     }
+    /* Redis says this of a value beyond proto-max-bulk-len, and then closes the connection. */
+    if (strstr(text, "invalid bulk length") != NULL)
+        store_note_cut(call->store);
     if (!is_short)
         return store_refused_batch(call->store, text);
     call->store->is_full = true;
@@ -188,15 +233,11 @@ static int judge(struct apply_call *call, const redisReply *reply)
     return DKV_EUNCERTAIN;
 }
 
-/* Redis gives no reason when a client exceeds a limit, and the daemon repeats the same batch. */
-static int on_lost_connection(struct redis_store *store, const struct request *request)
+static int on_lost_connection(struct apply_call *call)
 {
-    if (!request->was_sent)
+    if (!call->request.was_sent)
         return DKV_EUNAVAIL;
-    if (store_is_away(store))
-        store->dropped_tries = 0;
-    else if (++store->dropped_tries >= DROPPED_TRIES_MAX)
-        store_note_batch_dropped(store);
+    store_note_cut(call->store);
     return DKV_EUNCERTAIN;
 }
 
@@ -206,14 +247,19 @@ static void on_answer(struct request *request, const redisReply *reply)
     struct dkv_apply *apply = call->apply;
     int status;
 
+    /* The script finds out whether its pieces have arrived. */
+    if (reply != NULL && request->replies > 0)
+        return;
     if (reply != NULL)
         status = judge(call, reply);
     else if (link_is_closing(request->link))
         status = DKV_ECANCELED;
     else
-        status = on_lost_connection(call->store, request);
+        status = on_lost_connection(call);
     if (status == DKV_PENDING)
         return;
+    if (reply != NULL)
+        remove_pieces(call);
     if (status == DKV_EUNCERTAIN)
         call->store->uncertain = apply->index;
     call->apply = NULL;

@@ -12,6 +12,7 @@ struct apply_call {
     unsigned tries;
     bool is_unknown; /* the server has forgotten the script */
     bool is_short;   /* the server has no memory left */
+    bool has_pieces; /* Some may be left in the server. */
     size_t bytes;
     char *runs;
     size_t runs_cap;

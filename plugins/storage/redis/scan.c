@@ -12,6 +12,7 @@
 
 enum {
     PAGE_KEYS = 200000,
+    LIMITED_PAGE_BYTES = 256 << 10,
     FIRST_PAGE_BYTES = 2 << 20,
     PAGE_BYTES = 32 << 20,
     PAGE_MEMORY_SHARE = 64
@@ -80,6 +81,8 @@ static uint64_t page_bytes(const struct scan_call *call)
 {
     uint64_t share = call->store->stats.limit_bytes / PAGE_MEMORY_SHARE;
 
+    if (store_may_be_limited(call->store))
+        return LIMITED_PAGE_BYTES;
     if (call->emitted == 0 || call->store->needs_short_replies ||
         (share != 0 && share < FIRST_PAGE_BYTES))
         return FIRST_PAGE_BYTES;
@@ -173,6 +176,8 @@ static void on_answer(struct request *request, const redisReply *reply)
     struct dkv_scan *scan = call->scan;
     int status = DKV_OK;
 
+    if (reply == NULL && request->was_sent && !link_is_closing(request->link))
+        store_note_cut(call->store);
     if (scan != NULL)
         status = reply == NULL ? unanswered(request) : judge(call, reply);
     if (status == DKV_PENDING)

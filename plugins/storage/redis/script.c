@@ -7,6 +7,8 @@
 /* KEYS: data, order, and while there is a snapshot old, old_order.
  * ARGV: meta before, meta after, runs, meta of the snapshot or "", memory (0: enough, 1: short, 2: the
  * batch may exceed it), then the runs: "P" has pairs of key and value, "D" has keys.
+ * With a fifth key, the number of pieces follows instead of the runs.  That hash has the pieces, which
+ * together are the runs as bulk strings.  If one is missing, a write shows why Redis has refused it.
  *
  * Whatever can fail fails before the first write, because Redis does not take back what a script has
  * written.  It looks at maxmemory before the first write only, and only for commands that can take
@@ -14,7 +16,7 @@
  * and passes.  The arguments of one call are limited by the stack of Lua. */
 #define APPLY_LUA                                                                                  \
     "local data, order, old, old_order = KEYS[1], KEYS[2], KEYS[3], KEYS[4]\n"                     \
-    "local call = redis.call\n"                                                                    \
+    "local call, ARGV = redis.call, ARGV\n"                                                        \
     "local now = call('HGET', data, '')\n"                                                         \
     "if now == ARGV[2] then return 1 end\n"                                                        \
     "if now ~= ARGV[1] then return now or '' end\n"                                                \
@@ -24,6 +26,23 @@
     "    if not redis.acl_check_cmd(name, data, '0', '') then\n"                                   \
     "      return redis.error_reply('NOPERM no permission to run ' .. name)\n"                     \
     "    end\n"                                                                                    \
+    "  end\n"                                                                                      \
+    "end\n"                                                                                        \
+    "if KEYS[5] then\n"                                                                            \
+    "  local pieces = {}\n"                                                                        \
+    "  for i = 1, tonumber(ARGV[6]) do\n"                                                          \
+    "    pieces[i] = call('HGET', KEYS[5], ARGV[2] .. ' ' .. i)\n"                                 \
+    "    if not pieces[i] then\n"                                                                  \
+    "      call('HDEL', KEYS[5], '')\n"                                                            \
+    "      return redis.error_reply('TRYAGAIN a piece of a write is missing')\n"                   \
+    "    end\n"                                                                                    \
+    "  end\n"                                                                                      \
+    "  local text, at = table.concat(pieces), 1\n"                                                 \
+    "  ARGV = {unpack(ARGV, 1, 5)}\n"                                                              \
+    "  while at <= #text do\n"                                                                     \
+    "    local _, head, len = string.find(text, '^%$(%d+)..', at)\n"                               \
+    "    ARGV[#ARGV + 1] = string.sub(text, head + 1, head + len)\n"                               \
+    "    at = head + len + 3\n"                                                                    \
     "  end\n"                                                                                      \
     "end\n"                                                                                        \
     "local function each(run)\n"                                                                   \
@@ -47,7 +66,7 @@
     "  if more > 0 then return redis.error_reply('OOM the batch needs memory') end\n"              \
     "end\n"                                                                                        \
     "if ARGV[5] ~= '0' then call('HDEL', data, '') end\n"                                          \
-    "if old then\n"                                                                                \
+    "if ARGV[4] ~= '' then\n"                                                                      \
     "  local is_kept = call('HGET', old, '') == ARGV[4]\n"                                         \
     "  if not is_kept and ARGV[4] == ARGV[1] then\n"                                               \
     "    if call('EXISTS', old, old_order) > 0 then call('UNLINK', old, old_order) end\n"          \
@@ -171,6 +190,22 @@ void script_begin(struct wire *wire, const struct scripts *scripts, enum script 
     wire_add_number(wire, keys.count);
     for (unsigned i = 0; i < keys.count; i++)
         wire_add_text(wire, keys.names[i]);
+}
+
+void script_write_piece(struct wire *wire, const char *key, const char *field,
+                        struct dkv_slice piece)
+{
+    /* The HDEL lets it pass maxmemory, at which the batch as a whole is judged. */
+    static const char text[] = "redis.call('HDEL', KEYS[1], '')\n"
+                               "return redis.call('HSET', KEYS[1], ARGV[1], ARGV[2])\n";
+
+    wire_begin(wire, 6);
+    wire_add_text(wire, "EVAL");
+    wire_add_text(wire, text);
+    wire_add_number(wire, 1);
+    wire_add_text(wire, key);
+    wire_add_text(wire, field);
+    wire_add(wire, piece.data, piece.len);
 }
 
 bool script_is_unknown(const char *text)

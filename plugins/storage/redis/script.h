@@ -33,6 +33,9 @@ struct script_keys {
 /* EVALSHA, or EVAL with the whole text if scripts is NULL; so many arguments follow. */
 void script_begin(struct wire *wire, const struct scripts *scripts, enum script script,
                   struct script_keys keys, size_t arguments);
+/* A whole command, which stores one piece of a batch for SCRIPT_APPLY. */
+void script_write_piece(struct wire *wire, const char *key, const char *field,
+                        struct dkv_slice piece);
 /* Whether the text of an error calls for EVAL: the server does not know the script, or
  * denies EVALSHA. */
 bool script_is_unknown(const char *text);

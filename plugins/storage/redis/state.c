@@ -169,15 +169,6 @@ bool store_needs_lookup(struct redis_store *store)
     return needs_lookup && !location_is_path(&store->endpoint.location);
 }
 
-static void note_refusal(struct redis_store *store, const struct fault *fault, bool is_batch)
-{
-    (void)pthread_mutex_lock(&store->lock);
-    store->refusal = *fault;
-    store->is_batch_refused |= is_batch;
-    note_fault(store, fault);
-    (void)pthread_mutex_unlock(&store->lock);
-}
-
 static int refuse(struct redis_store *store, const char *text, bool is_batch)
 {
     struct fault fault = fault_of_reply(text);
@@ -190,17 +181,26 @@ static int refuse(struct redis_store *store, const char *text, bool is_batch)
     /* A new connection can lead to the new primary, and it authenticates again. */
     if (fault.kind == FAULT_REPLICA || fault.kind == FAULT_ACCESS_DENIED)
         store->generation++;
-    note_refusal(store, &fault, is_batch);
+    (void)pthread_mutex_lock(&store->lock);
+    store->refusal = fault;
+    store->is_batch_refused |= is_batch;
+    note_fault(store, &fault);
+    (void)pthread_mutex_unlock(&store->lock);
     return DKV_EUNAVAIL;
 }
 
-void store_note_batch_dropped(struct redis_store *store)
+void store_note_cut(struct redis_store *store)
 {
-    static const struct fault fault = {
-        FAULT_TRANSIENT, "it closes the connection during a write: allow CLIENT NO-EVICT, or raise "
-                         "maxmemory-clients, client-query-buffer-limit and proto-max-bulk-len"};
+    enum { LIMITED_MS = 60 * 1000 };
 
-    note_refusal(store, &fault, true);
+    store->limited_until_ms = store_now_ms(store) + LIMITED_MS;
+}
+
+bool store_may_be_limited(struct redis_store *store)
+{
+    uint64_t until_ms = store->limited_until_ms;
+
+    return until_ms != 0 && store_now_ms(store) < until_ms;
 }
 
 int store_refused(struct redis_store *store, const char *text)

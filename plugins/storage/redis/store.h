@@ -76,8 +76,9 @@ struct redis_store {
     uint64_t epoch_first;         /* of this process's first write */
     struct scripts scripts;
     struct redis_stats stats;
-    atomic_int failure;     /* DKV_OK, or what everything is answered with until close() */
-    atomic_uint generation; /* rises when all connections must be made again */
+    atomic_int failure;             /* DKV_OK, or what everything is answered with until close() */
+    atomic_uint generation;         /* rises when all connections must be made again */
+    atomic_ullong limited_until_ms; /* See store_note_cut. */
 
     pthread_mutex_t lock;
     struct address address; /* of the server */
@@ -99,7 +100,6 @@ struct redis_store {
     struct apply_call *apply;
     char purge_cursor[24]; /* of the search for former prefixes */
     uint64_t uncertain; /* index of a batch of which nobody knows whether it took effect; 0: none */
-    unsigned dropped_tries; /* of the next batch, at which the server has closed the connection */
     bool is_full;
     bool has_info; /* the server allows INFO */
     bool has_had_aof;
@@ -148,8 +148,10 @@ bool store_needs_lookup(struct redis_store *store);
 int store_refused(struct redis_store *store, const char *text);
 /* The same for a batch. */
 int store_refused_batch(struct redis_store *store, const char *text);
-/* The server answers, but has closed the connection at each of several tries of one batch. */
-void store_note_batch_dropped(struct redis_store *store);
+/* A large request or reply has lost its connection.  Redis gives no reason when a client exceeds a
+ * limit, and the daemon repeats the request, so for a while batches and pages are kept small. */
+void store_note_cut(struct redis_store *store);
+bool store_may_be_limited(struct redis_store *store);
 /* The server works as it should; is_writable: it has just taken a batch or a restore. */
 void store_accepted(struct redis_store *store, bool is_writable);
 void redis_explain(struct dkv_store *base, struct dkv_error *why_out);
