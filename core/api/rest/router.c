@@ -342,10 +342,10 @@ static bool has_other_path(const struct http_request *request)
 }
 
 /* An empty value is valid, so a body that comes after its head would be lost without an error. */
-static bool may_lose_value(const struct route *route, const struct http_request *request)
+static bool may_lose_value(const struct route *route, const struct call *call)
 {
-    return request->method == HTTP_PUT && route->body_values > 0 &&
-           http_request_lacks_length(request);
+    return route->body_values > 0 && http_request_lacks_length(call->request) &&
+           (call->request->method == HTTP_PUT || call_query(call, "append").data != NULL);
 }
 
 static void handle(struct api *api, struct http_request *request, bool may_catch_up)
@@ -367,7 +367,7 @@ static void handle(struct api *api, struct http_request *request, bool may_catch
         refuse_path(call);
         return;
     }
-    if (may_lose_value(route, request)) {
+    if (may_lose_value(route, call)) {
         reply_problem(call, &problem_length,
                       "a value in HTTP/1.0 needs a Content-Length, even an empty one");
         return;

@@ -100,7 +100,7 @@ def test_nginx_may_pass_on_a_post_without_a_length(node):
     lease = node.ask_settled("GET", "/kv/?prefix=hits").json()["items"][0]["lease"]
     for request, status in (("POST /kv/hits?add=1", 200), ("POST /kv/hits?touch=1", 204),
                             (f"POST /leases/{lease}/renew", 200), ("POST /lock/bare?ttl=1h", 200),
-                            ("PUT /kv/hits", 411)):
+                            ("PUT /kv/hits", 411), ("POST /kv/log/?append=1", 411)):
         head = f"{request} HTTP/1.0\r\nConnection: keep-alive\r\n\r\n"
         equal(exchange(node, head, "a body")[0], [411], request)
         equal(exchange(node, head)[0], [status], request)
