@@ -172,7 +172,7 @@ def test_a_backup_exports_what_its_node_did(_):
         choices = [(), ("--leased",), ("--format", "env", "app/"), ("--format", "json", "--typed", "app/")]
         exports = [run(node, "export", *choice).stdout for choice in choices]
         backup = run(node, "snapshot", "save", "-").stdout
-    equal(backup[8], 2, "the version with compressed values")
+    equal(backup[8], 3, "the version with compressed values and TTLs")
     for choice, export in zip(choices, exports):
         copy = run(node, "snapshot", "export", "-", *choice, stdin=backup).stdout
         equal(*(re.sub(rb'"ttl":"3\d{7}ms"', b"about 10h", text) for text in (copy, export)))
