@@ -281,12 +281,23 @@ static bool adopt(void *context, const char *name)
 {
     struct visit *visit = context;
     const struct swap *swap = visit->swap;
+    int error;
 
     if (!needs_adoption(swap, name) || !exists(swap->directory, name))
         return true;
-    return (remove_link(swap->present, name) && make_link(swap->present, name) &&
-            syscall(SYS_renameat2, swap->present, name, swap->directory, name, EXCHANGE) == 0) ||
-           blame(visit, "", slice_of(name));
+    if (!remove_link(swap->present, name) || !make_link(swap->present, name))
+        return blame(visit, "", slice_of(name));
+    if (syscall(SYS_renameat2, swap->present, name, swap->directory, name, EXCHANGE) == 0)
+        return true;
+    error = errno;
+    /* A link in a version would stop all later exports. */
+    (void)remove_link(swap->present, name);
+    errno = error;
+    (void)blame(visit, "", slice_of(name));
+    /* Overlayfs moves no folder of a lower layer. */
+    if (error == EXDEV)
+        buf_add_text(&visit->why, "; an older export has made it, so remove it and export again");
+    return false;
 }
 
 static int make_first_version(struct swap *swap)

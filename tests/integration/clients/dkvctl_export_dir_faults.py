@@ -112,20 +112,35 @@ def test_an_empty_directory_of_an_image_is_filled(node):
             equal(e.path.stat().st_mode, before)
 
 
-def test_an_export_in_a_layer_of_an_image_is_refreshed(node):
+@contextlib.contextmanager
+def in_an_image(node, build):
+    """Gives the directory that `build` has filled with OLD in a lower layer, and whose keys are NEW."""
     with mounted(tempfile.mkdtemp(dir=WORK), "-t", "tmpfs", "none") as disk:
         for name in "lower", "upper", "work", "merged":
             (disk / name).mkdir()
-        Exported(node, OLD, disk / "lower").export()
+        build(Exported(node, OLD, disk / "lower"))
         layers = f"userxattr,lowerdir={disk}/lower,upperdir={disk}/upper,workdir={disk}/work"
         with mounted(disk / "merged", "-t", "overlay", "-o", layers, "none") as merged:
-            e = Exported(node, NEW, merged)
-            e.export("false", code=1, says="as it was before")
-            e.expect(OLD)
-            for pairs in NEW, OLD:
-                e.set_keys(pairs)
-                assert "warning" not in e.export().stderr
-                e.expect(pairs)
+            yield Exported(node, NEW, merged)
+
+
+def test_an_export_in_a_layer_of_an_image_is_refreshed(node):
+    with in_an_image(node, Exported.export) as e:
+        e.export("false", code=1, says="as it was before")
+        e.expect(OLD)
+        for pairs in NEW, OLD:
+            e.set_keys(pairs)
+            assert "warning" not in e.export().stderr
+            e.expect(pairs)
+
+
+def test_the_advice_for_a_folder_of_0_10_in_an_image_works(node):
+    with in_an_image(node, lambda e: e.write_as_0_10(OLD)) as e:
+        e.export(code=1, says="remove it and export again")
+        equal(e.files(), OLD)
+        shutil.rmtree(e.path / "gone")
+        e.export()
+        e.expect(NEW)
 
 
 def acl_for(user_rights):
