@@ -16,6 +16,8 @@ enum { STATEMENT_MAX = 4 * IMPORT_VALUE_MAX + 64 * 1024 };
 /* References can double a value with each line, so a short file could fill the memory. */
 enum { EXPANDED_MIB_MAX = 64 };
 
+#define HEX_DIGITS "0123456789abcdefABCDEF"
+
 /* Of the lines so far, outside of quotes.  One CR or CRLF settles it. */
 enum line_ends { ENDS_UNKNOWN, ENDS_LF, ENDS_CR };
 
@@ -32,6 +34,8 @@ struct env {
     size_t expanded_bytes; /* of all references in the file */
     const char *objection; /* to a $ of the value, or NULL */
     size_t backticks;      /* of the value, outside single quotes */
+    bool is_spaced;        /* A space precedes the =, as is usual in TOML. */
+    bool differs_in_toml;  /* The value would be another one there. */
 };
 
 /* --- lines and characters --- */
@@ -168,6 +172,7 @@ static void add_reference(struct env *env)
     } else if (!env_variables_use(&env->variables, name, &value, &is_first_use)) {
         env->objection = "a variable that no earlier line of this file sets";
     } else {
+        env->differs_in_toml |= env->is_spaced;
         env->expanded_bytes += value.len;
         if (env->expanded_bytes <= (size_t)EXPANDED_MIB_MAX << 20)
             buf_add(&env->value, value.data, value.len);
@@ -199,6 +204,21 @@ static void add_expandable(struct env *env)
         env->objection = "a backslash before a variable";
     env->backticks += c == '`';
     buf_add_u8(&env->value, c);
+}
+
+/* For an unquoted value that was just read.  TOML has no comment within the strings of a list, and
+ * needs no space before one. */
+static bool has_other_comment_in_toml(struct env *env)
+{
+    struct dkv_slice text = slice_of_buf(&env->text);
+    const char *string = buf_to_text(&env->value);
+    size_t number = strspn(string, "+-0123456789_.");
+    bool is_cut = byte_at(text, after_spaces(text, env->at)) == '#';
+
+    if (string[0] == '[' || string[0] == '{')
+        return (is_cut || strchr(string, '#') != NULL) &&
+               strchr("]}", string[env->value.len - 1]) == NULL;
+    return env->is_spaced && number > 0 && string[number] == '#';
 }
 
 static bool read_unquoted(struct env *env, bool follows_space)
@@ -262,6 +282,8 @@ static void add_escape(struct env *env, int quote)
         buf_add_u8(&env->value, (uint8_t)meanings[letter - letters]);
         env->at += 2;
     } else {
+        env->differs_in_toml |= quote == '"' && tolower(next) == 'u' &&
+                                strspn(buf_to_text(&env->text) + env->at + 2, HEX_DIGITS) >= 4;
         buf_add_u8(&env->value, '\\');
         env->at++;
     }
@@ -323,8 +345,14 @@ static bool read_value(struct env *env)
     buf_reset(&env->value);
     env->objection = NULL;
     env->backticks = 0;
+    env->differs_in_toml = false;
     if (is_quoted ? !read_quoted(env) : !read_unquoted(env, follows_space))
         return false;
+    if (env->reader->is_guessed &&
+        (env->differs_in_toml || (!is_quoted && has_other_comment_in_toml(env))))
+        return source_fail_advising(env->source, env->line,
+                                    "this may be TOML, which dkvctl does not read, and where the "
+                                    "value is another one; for a .env file, add --format env");
     if (env->backticks > 1)
         env->objection = "a command in backticks";
     if (env->objection != NULL)
@@ -377,6 +405,7 @@ static bool take_separator(struct env *env)
 
     if (peek(env) == '=') {
         env->reader->has_equals_sign = true;
+        env->is_spaced = has_space;
         env->at++;
         return true;
     }
@@ -407,6 +436,7 @@ static bool read_statement(struct env *env)
     buf_reset(&env->text);
     buf_reset(&env->name);
     env->at = 0;
+    env->is_spaced = false;
     env->line = env->source->line;
     if (!add_line(env))
         return false;

@@ -233,6 +233,7 @@ static bool choose_by_content(struct import_reader *reader)
 {
     struct source *source = &reader->source;
 
+    reader->is_guessed = true;
     reader->format = recognize(source, &reader->advice);
     if (reader->format == IMPORT_CSV && import_env_is_recognized(source))
         return source_fail_advising(

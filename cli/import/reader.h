@@ -58,6 +58,7 @@ struct import_reader {
     uint64_t ttl_ms;      /* of the record that on_record() gets; 0: none */
     uint64_t leased;      /* records that were left out */
     bool has_equals_sign; /* A name of a .env or .properties file is followed by one. */
+    bool is_guessed;      /* Only the content has told the format. */
     const char *advice;   /* names the flag for another format that the file may have, or is NULL */
     char warnings[IMPORT_LOSS_COUNT][IMPORT_WARNING_SIZE]; /* the first of each kind, or empty */
 };

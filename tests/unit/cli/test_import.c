@@ -287,6 +287,26 @@ static void the_name_decides_the_format(void **state)
         assert_has(read_named(cases[i][0], cases[i][1]), cases[i][2]);
 }
 
+static void toml_without_a_name_is_not_misread(void **state)
+{
+    static const char *const ambiguous[] = {
+        "a = [\"ops\", \"team #2\"]", "a={b=\"c #2\"} # d", "a = [1]#b", "a = 80#b",
+        "a=\"Caf\\u00e9\"",           "a = 1\nb = \"${a}\""};
+    static const char *const plain[][2] = {{"a = [1, \"#\"] # b", "a=[1, \"#\"]|"},
+                                           {"A=80#b", "A=80#b|"},
+                                           {"A=\"C:\\users\"", "A=C:\\users|"},
+                                           {"A = 1\nB=\"${A}\"", "A=1|B=1|"}};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(ambiguous) / sizeof(ambiguous[0]); i++) {
+        assert_has(read_named(NULL, ambiguous[i]), "may be TOML");
+        assert_has(read_named("app.conf", ambiguous[i]), "may be TOML");
+        assert_has(read_named("app.env", ambiguous[i]), "|");
+    }
+    for (size_t i = 0; i < sizeof(plain) / sizeof(plain[0]); i++)
+        assert_string_equal(read_named(NULL, plain[i][0]), plain[i][1]);
+}
+
 static void env_expands_earlier_lines(void **state)
 {
     struct buf text = {0};
@@ -596,6 +616,7 @@ int main(void)
         cmocka_unit_test(reads_properties),
         cmocka_unit_test(a_file_named_properties_has_the_values_of_java),
         cmocka_unit_test(the_name_decides_the_format),
+        cmocka_unit_test(toml_without_a_name_is_not_misread),
         cmocka_unit_test(env_expands_earlier_lines),
         cmocka_unit_test(only_a_format_that_works_is_advised),
         cmocka_unit_test(reads_one_json_object),
