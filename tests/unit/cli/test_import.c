@@ -1,24 +1,7 @@
 #include "cli_test.h"
 
 #include "cli/import/batch.h"
-#include "cli/import/reader.h"
-#include "cli/term/escape.h"
-
-static struct import_reader reader;
-static struct buf records; /* KEY=VALUE| for each, escaped */
-
-static bool collect(struct import_reader *from, struct dkv_slice key, struct dkv_slice value,
-                    uint64_t line)
-{
-    (void)line;
-    escape_line(&records, key);
-    buf_add_text(&records, "=");
-    escape_line(&records, value);
-    if (from->ttl_ms != 0)
-        buf_addf(&records, " for %llu", (unsigned long long)from->ttl_ms);
-    buf_add_text(&records, "|");
-    return true;
-}
+#include "import_test.h"
 
 /* The records, or the error. */
 static const char *read_file(FILE *file, enum import_format format, const char *encoding)
@@ -233,78 +216,6 @@ static void reads_properties(void **state)
         "hosts=a, b, #c|empty=|");
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
         assert_has(read_as(IMPORT_PROPERTIES, cases[i][0]), cases[i][1]);
-}
-
-/* The records, or the error. */
-static const char *read_named(const char *path, const char *text)
-{
-    FILE *file = fmemopen((char *)text, strlen(text), "r");
-    bool is_good;
-
-    assert_non_null(file);
-    reader = (struct import_reader){.path = path, .on_record = collect};
-    buf_reset(&records);
-    is_good = import_read(&reader, file);
-    assert_int_equal(fclose(file), 0);
-    return is_good ? buf_to_text(&records) : reader.source.error;
-}
-
-static void a_file_named_properties_has_the_values_of_java(void **state)
-{
-    static const char *const cases[][2] = {
-        {"a=b\\.c", "a=b.c|"},         {"a=C:\\temp", "a=C:\\temp|"},
-        {"a = \"x y\"", "a=\"x y\"|"}, {"a=v # note", "a=v # note|"},
-        {"export A=1", "export=A=1|"}, {"name: My shop", "name=My shop|"},
-        {"a 1\nb", "a=1|b=|"},         {"{0}\\ ago=vor {0}", "{0} ago=vor {0}|"},
-        {"<none>=-", "<none>=-|"},     {"[db]\na=$b", "[db]=|a=$b|"}};
-
-    (void)state;
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
-        assert_string_equal(read_named("app.properties", cases[i][0]), cases[i][1]);
-    assert_has(read_named("app.properties", "a=1\n#---\na=2"), "for Spring");
-    assert_has(read_named("app.properties", "{\n\"a\": 1}"), "looks like JSON");
-    assert_has(read_named("app.properties", "<!DOCTYPE html>"), "looks like HTML");
-}
-
-static void the_name_decides_the_format(void **state)
-{
-    static const char *const cases[][3] = {{"a.toml", "a = \"1\"", "does not split TOML"},
-                                           {"A.TOML.dist", "a = 1", "does not split TOML"},
-                                           {".env.yml", "a=1", "does not split TOML"},
-                                           {"a.ini", "a = 1 ; one", "does not split TOML"},
-                                           {"a.toml.env", "a = \"1\"", "a=1|"},
-                                           {"a.toml/b", "a = \"1\"", "a=1|"},
-                                           {"a.conf", "A=1", "A=1|"},
-                                           {".env.local", "BARE\nA: 1", "A=1|"},
-                                           {"a.properties.tmpl", "a='1'", "a='1'|"},
-                                           {"a.csv", "A=1\nkey,value\nb,2", "b=2|"},
-                                           {"a.csv", "b,2", "does not begin with a header"},
-                                           {"a.json", "{\"a\": 1}", "a=1|"},
-                                           {"a.json", "A=1", "line 1: "}};
-
-    (void)state;
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
-        assert_has(read_named(cases[i][0], cases[i][1]), cases[i][2]);
-}
-
-static void toml_without_a_name_is_not_misread(void **state)
-{
-    static const char *const ambiguous[] = {
-        "a = [\"ops\", \"team #2\"]", "a={b=\"c #2\"} # d", "a = [1]#b", "a = 80#b",
-        "a=\"Caf\\u00e9\"",           "a = 1\nb = \"${a}\""};
-    static const char *const plain[][2] = {{"a = [1, \"#\"] # b", "a=[1, \"#\"]|"},
-                                           {"A=80#b", "A=80#b|"},
-                                           {"A=\"C:\\users\"", "A=C:\\users|"},
-                                           {"A = 1\nB=\"${A}\"", "A=1|B=1|"}};
-
-    (void)state;
-    for (size_t i = 0; i < sizeof(ambiguous) / sizeof(ambiguous[0]); i++) {
-        assert_has(read_named(NULL, ambiguous[i]), "may be TOML");
-        assert_has(read_named("app.conf", ambiguous[i]), "may be TOML");
-        assert_has(read_named("app.env", ambiguous[i]), "|");
-    }
-    for (size_t i = 0; i < sizeof(plain) / sizeof(plain[0]); i++)
-        assert_string_equal(read_named(NULL, plain[i][0]), plain[i][1]);
 }
 
 static void env_expands_earlier_lines(void **state)
@@ -614,9 +525,6 @@ int main(void)
         cmocka_unit_test(options_settle_what_is_ambiguous),
         cmocka_unit_test(reads_env),
         cmocka_unit_test(reads_properties),
-        cmocka_unit_test(a_file_named_properties_has_the_values_of_java),
-        cmocka_unit_test(the_name_decides_the_format),
-        cmocka_unit_test(toml_without_a_name_is_not_misread),
         cmocka_unit_test(env_expands_earlier_lines),
         cmocka_unit_test(only_a_format_that_works_is_advised),
         cmocka_unit_test(reads_one_json_object),
