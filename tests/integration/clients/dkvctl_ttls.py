@@ -1,9 +1,13 @@
 """TTLs in the files of export, import, diff and apply."""
+# needs: cc
 import json
+import os
 import shlex
 import tempfile
+import unittest.mock
 
 import dkvctl
+from clocks import HOUR_S, shifted_clock
 from nodes import Cluster, Node, Tap, equal, tests_of, wait_for
 
 HOUR_MS = 3600_000
@@ -60,6 +64,21 @@ def test_the_lease_of_a_lock_is_no_ttl_of_its_other_keys(node: Node) -> None:
             equal(json.loads(ctl(node, *words, "--leased", "h/")).get("ttl"), None)
     ctl(node, "apply", "-", stdin=lines({"key": "h/holder", "value": "x", "ttl": "1h"}))
     assert node.ask_settled("GET", "/kv/h/holder").headers["Dkv-Lease"] != lease
+
+
+def test_the_time_that_is_left_counts_an_outage(_: Node) -> None:
+    with Cluster(1) as stopped:
+        node = stopped.leader()
+        node.put("window", "1", "?ttl=5h")
+        node.stop()
+        with unittest.mock.patch.dict(os.environ, shifted_clock(2 * HOUR_S)):
+            stopped.start()
+        told_ms = [json.loads(ctl(node, verb, "-ojson", "window"))["expires_in_ms"] for verb in ("get", "add")]
+        backup = stopped.directory + "/backup"
+        ctl(node, "snapshot", "save", backup)
+        for words in ["export"], ["snapshot", "export", backup]:
+            told_ms.append(int(json.loads(ctl(node, *words, "--leased"))["ttl"].removesuffix("ms")))
+        equal([round(left_ms / HOUR_MS) for left_ms in told_ms], [3] * 4)
 
 
 def test_an_export_of_the_past_revives_no_key(node: Node) -> None:
