@@ -140,9 +140,9 @@ stage_monitoring() {
 
 stage_upgrade() {
     local version
-    run_script upgrade tests/integration/upgrade/rolling_upgrade.py 0.10.0 "$work/release-0.10.0"
+    run_script upgrade tests/integration/upgrade/rolling_upgrade.py 0.11.0 "$work/release-0.11.0"
     [ "$mode" != ci ] || return 0
-    for version in 0.2.0 0.4.0 0.6.0 0.9.0; do
+    for version in 0.2.0 0.4.0 0.6.0 0.10.0; do
         run_script upgrade tests/integration/upgrade/stopped_upgrade.py "$version" "$work/release-$version"
     done
     run_script upgrade tests/integration/history/history_model.py "$work/release-0.4.0"

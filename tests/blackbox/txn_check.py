@@ -174,7 +174,7 @@ def check_disturbances(disturbances):
         require(answer.get("code") in ("locked", "condition_failed") or answer.get("succeeded") is False
                 or answer.get("deleted") == 0, "a put or the delete of a prefix has ended a lock", each)
         met += answer.get("code") == "locked" or "locks_left" in answer
-    require(met > 0, "no put and no delete has met the lock")
+    require(met > 0 or not disturbances, "no put and no delete has met the lock")
     return met
 
 

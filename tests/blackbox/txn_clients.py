@@ -6,6 +6,7 @@ usage: txn_clients.py REQUESTS-PER-SECOND HOST:PORT...
 The history goes to standard output, one JSON object in each line; txn_check.py judges it. Every
 transaction that writes is repeated with its Idempotency-Key until it is answered, so its revision is
 always known. SIGTERM ends the run when no request is pending. TEST_CA names a CA's file for TLS.
+With SPARE_LOCK, no client writes to the lock or deletes around it.
 """
 import http.client
 import itertools
@@ -263,7 +264,8 @@ def main():
     steps = [Client(servers, pause).write for _ in range(WRITERS)]
     steps += [Client(servers, pause).hold for _ in range(HOLDERS)]
     steps += [Watcher(servers, pause).watch for _ in range(WATCHERS)]
-    steps.append(Client(servers, pause).disturb)
+    if not os.environ.get("SPARE_LOCK"):
+        steps.append(Client(servers, pause).disturb)
     steps.append(Replayer(servers, pause).replay)
     has_worked = run_until_ended(steps)
     # A write that took effect twice, or without an answer, would show in this last read.

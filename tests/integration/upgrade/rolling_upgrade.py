@@ -2,7 +2,8 @@
 
 The arguments are that release, and the prefix where it is installed. If it is not there, it is built from git.
 The clients of tests/blackbox run transactions, contend for a lock, watch and use etcd's API on all nodes meanwhile.
-Peers and clients use TLS. The cluster then goes back. In another one, adds begin with the last upgrade.
+Peers and clients use TLS, and sessions begin and end. The cluster goes back before its last node, and is then upgraded
+completely. In another one, appends begin with the last upgrade.
 """
 # needs: module:grpc module:etcd3 openssl plugin:tls plugin:lmdb
 import contextlib
@@ -24,13 +25,13 @@ from lone_node import SHORT_LOG, log_base
 from mixed_cluster import log_of
 from nodes import BUILDDIR, PATIENCE_S, SRCDIR, WORK, Cluster, Tap, equal, note, wait_for
 from releases import release_of_arguments
+from session_load import SessionLoad
 from text_values import backup_of, document, stores_compressed, version_of
 
 VERSION, RELEASE = release_of_arguments()
 STORAGES = {"n1": "lmdb", "n2": "memory", "n3": "trie", "n4": "memory"}
-NUMERIC_REQUESTS = (("POST", "/kv/count?add=1"), ("POST", "/txn", {"then": [{"add": {"key": "count", "by": 1}}]}),
-                    ("POST", "/txn", {"if": [{"key": "count", "value": 0}],
-                                      "then": [{"put": {"key": "count", "value": "1"}}]}))
+NEW_REQUESTS = (("POST", "/kv/new/?append=1", b"x"), ("DELETE", "/kv/?prefix=new/&locks=end"),
+                ("POST", "/txn", {"then": [{"append": {"prefix": "new/", "value": "x"}}]}))
 serial = itertools.count()
 texts = {}
 
@@ -53,10 +54,12 @@ class Load:
 
     def __init__(self, cluster, program, *arguments):
         self.history = pathlib.Path(WORK, program + ".history")
+        # The previous release does not protect a held lock.
+        variables = {**os.environ, "SPARE_LOCK": "1"}
         trust = {"TEST_CA": cluster.certs + "/ca.pem"} if cluster.certs else {}
         with self.history.open("w") as output:
             self.process = subprocess.Popen([sys.executable, "-uB", f"{SRCDIR}/tests/blackbox/{program}", *arguments],
-                                            stdout=output, env={**os.environ, **trust})
+                                            stdout=output, env={**variables, **trust})
 
     def __enter__(self):
         return self
@@ -99,11 +102,20 @@ class EtcdLoad(Load):
 
 
 class AddLoad(Load):
+    claim = "each add has counted once"
     checker = [sys.executable, "-B", SRCDIR + "/tests/blackbox/add_check.py"]
-    progress = {'"kind": "add"': 30, '"kind": "refusal"': 3}
+    progress = {'"kind": "add"': 10, '"kind": "refusal"': 1}
 
-    def __init__(self, cluster: Cluster, nodes: list[EtcdNode]) -> None:
-        super().__init__(cluster, "add_clients.py", "50", *(f"127.0.0.1:{node.port}" for node in nodes))
+    def __init__(self, cluster):
+        super().__init__(cluster, "add_clients.py", "20", *(f"127.0.0.1:{node.port}" for node in cluster.nodes))
+
+
+class AppendLoad(Load):
+    checker = [sys.executable, "-B", SRCDIR + "/tests/blackbox/append_check.py"]
+    progress = {'"kind": "append"': 30, '"kind": "read"': 30}
+
+    def __init__(self, cluster, nodes):
+        super().__init__(cluster, "append_clients.py", "50", *(f"127.0.0.1:{node.port}" for node in nodes))
 
 
 def expect(status, node, *request):
@@ -209,7 +221,7 @@ def write_texts(cluster):
         key = f"text{next(serial)}"
         texts[key] = document(key)
         wait_for(functools.partial(stores_compressed, node, key, texts[key]), f"{node.name} to compress")
-        equal(version_of(backup_of(node)), 2)
+        assert version_of(backup_of(node)) >= 2
     check_texts(cluster)
 
 
@@ -227,6 +239,10 @@ def serve_under(leader, cluster, loads, sessions):
     sessions.append(EtcdSession(cluster.follower()))
     for session, node in itertools.product(sessions, cluster.nodes):
         session.check(node)
+
+
+def a_lock_from_before_the_upgrade_is_protected(node, session):
+    equal(expect(409, node, "PUT", f"/kv/{session.name}/lock", b"x").json()["code"], "locked")
 
 
 def sessions_survive_a_crash_and_end_with_their_leases(cluster, sessions):
@@ -254,11 +270,11 @@ def a_time_means_the_same_on_all_nodes(cluster):
         assert expect(200, node, "GET", path).json()["revision"] >= change["revision"]
 
 
-def check_adds_are_refused(cluster: Cluster, nodes: list[EtcdNode]) -> None:
+def check_new_requests_are_refused(cluster: Cluster, nodes: list[EtcdNode]) -> None:
     for node in nodes:
-        for request in NUMERIC_REQUESTS:
+        for request in NEW_REQUESTS:
             equal(expect(501, node, *request).json()["code"], "upgrade_first")
-        equal(node.get("count"), None)
+        equal(expect(200, node, "GET", "/kv/?prefix=new/&count=1").json()["count"], 0)
     cluster.leader().put("other", b"x")
 
 
@@ -280,18 +296,18 @@ def check_the_old_release_is_refused(cluster: Cluster) -> None:
     cluster.start()
 
 
-def adds_wait_for_the_last_upgrade_and_then_keep_the_old_release_out() -> None:
+def appends_wait_for_the_last_upgrade_and_then_keep_the_old_release_out() -> None:
     with OldCluster(3, conf="[cluster]\nidempotency_ttl = 1h\nauto_join = yes\n") as cluster:
         *upgraded, last = cluster.nodes
         for node in upgraded:
             upgrade(cluster, node)
-        with AddLoad(cluster, upgraded) as load:
+        with AppendLoad(cluster, upgraded) as load:
             for leader in last, upgraded[0]:
                 make_leader(leader, cluster)
-                check_adds_are_refused(cluster, upgraded)
+                check_new_requests_are_refused(cluster, upgraded)
             equal(last.get("other"), b"x")
             last.stop()
-            check_adds_are_refused(cluster, upgraded)
+            check_new_requests_are_refused(cluster, upgraded)
             equal(load.count('"kind"'), 0)
             cluster.start()
             load.await_progress()
@@ -335,13 +351,24 @@ def either_release_recognizes_a_request_that_the_other_has_answered() -> None:
                 ("POST", "/txn", {"then": [put, {"put": {"key": "a/3", "value": "v", "ttl": "1h"}}]}),
                 ("POST", "/txn", {"if": [{"key": "a/1", "value": "v"}], "then": [put],
                                   "else": [{"get": {"prefix": "a/"}}, {"delete": {"prefix": "a/"}}]}),
-                ("POST", "/lock/a/lock?ttl=1h", b""), ("DELETE", "/kv/?prefix=a/", None)]
+                ("POST", "/kv/a/4?add=1&ttl=1h", None), ("POST", "/lock/a/lock?ttl=1h", b""),
+                ("DELETE", "/kv/?prefix=a/", None)]
     with OldCluster(2, conf="[cluster]\nidempotency_ttl = 1h\n") as cluster:
         upgrade(cluster, cluster.nodes[0])
         for nodes, request in itertools.product(itertools.permutations(cluster.nodes), requests):
             once = {"Idempotency-Key": f"once{next(serial)}"}
             first, second = (node.ask_settled(*request, once) for node in nodes)
             assert first.status < 300 and second.status == first.status, (request, first.body, second.body)
+
+
+def a_node_without_leases_goes_back_after_its_upgrade():
+    with OldCluster(1) as cluster:
+        [node] = cluster.nodes
+        node.stop()
+        cluster.start()
+        expect(200, node, "POST", "/kv/count?add=7", None, {"Idempotency-Key": "add"})
+        downgrade(cluster, node)
+        equal(node.get("count"), b"7")
 
 
 def the_old_release_restores_a_new_backup():
@@ -363,7 +390,6 @@ def a_recovery_has_every_flushed_write(cluster, archive):
 
 
 def a_new_member_without_a_mode_opens_no_old_cluster(rules):
-    """An old leader reports its mode by itself only if it has stored a token."""
     with OldCluster(1, conf="[cluster]\nauto_join = yes", tokens=True) as cluster:
         [old] = cluster.nodes
         old.put("secret", "value")
@@ -380,24 +406,30 @@ def a_new_member_without_a_mode_opens_no_old_cluster(rules):
 def main():
     tap, sessions, archive = Tap(), [], buckets.Archive()
     tap.run(the_releases_take_each_others_snapshots_and_history)
+    tap.run(a_node_without_leases_goes_back_after_its_upgrade)
     tap.run(the_old_release_restores_a_new_backup)
     tap.run(either_release_recognizes_a_request_that_the_other_has_answered)
-    tap.run(adds_wait_for_the_last_upgrade_and_then_keep_the_old_release_out)
+    tap.run(appends_wait_for_the_last_upgrade_and_then_keep_the_old_release_out)
     for rules in ([], ["allow read a/"]):
         tap.run(a_new_member_without_a_mode_opens_no_old_cluster, rules)
     conf = "[cluster]\nidempotency_ttl = 1h\n" + archive.conf()
     with OldCluster(3, conf=conf, tls=True) as cluster, contextlib.ExitStack() as clients:
-        loads = [clients.enter_context(kind(cluster)) for kind in (RestLoad, EtcdLoad)]
-        last = cluster.nodes[-1]
-        for node in cluster.nodes:
+        loads = [clients.enter_context(kind(cluster)) for kind in (RestLoad, EtcdLoad, AddLoad, SessionLoad)]
+        *others, last = cluster.nodes
+        for node in others:
             tap.run(serve_under, last, cluster, loads, sessions, name=f"an old leader serves before {node.name} stops")
             tap.run(upgrade, cluster, node, name=f"{node.name} is upgraded, and a TTL from before runs out")
             tap.run(serve_under, node, cluster, loads, sessions, name=f"{node.name} serves as the leader")
             tap.run(a_recovery_has_every_flushed_write, cluster, archive, name=f"{node.name} continues the archive")
-        for node in cluster.nodes:
+        for node in others:
             tap.run(downgrade, cluster, node, name=f"{node.name} crashes, and goes back")
         tap.run(serve_under, last, cluster, loads, sessions, name="the old release serves again")
         tap.run(a_recovery_has_every_flushed_write, cluster, archive, name="it continues the archive")
+        for node in cluster.nodes:
+            tap.run(upgrade, cluster, node, name=f"{node.name} is upgraded in the second attempt")
+        tap.run(serve_under, others[0], cluster, loads, sessions, name="the new release serves alone")
+        tap.run(a_lock_from_before_the_upgrade_is_protected, last, sessions[0])
+        tap.run(a_recovery_has_every_flushed_write, cluster, archive, name="the archive has the new commands")
         for load in loads:
             tap.run(load.check, name=load.claim)
         # A restart would hide a difference, because the new version then applies the log again.

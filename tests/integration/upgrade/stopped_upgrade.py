@@ -153,10 +153,8 @@ def a_lease_that_was_overdue_and_renewed_in_memory_does_not_end_early() -> None:
 
 tap = Tap()
 tap.run(a_killed_cluster_keeps_its_keys_and_revisions_and_gets_all_features)
-# From 0.7 on, the hello is that of 0.10.
-if MINOR < 7:
-    tap.run(the_side_with_the_majority_serves_and_the_other_keeps_its_data)
-    tap.run(an_old_node_cannot_join)
+tap.run(the_side_with_the_majority_serves_and_the_other_keeps_its_data)
+tap.run(an_old_node_cannot_join)
 if MINOR == 6:
     tap.run(a_lease_that_was_overdue_and_renewed_in_memory_does_not_end_early)
 tap.finish()
