@@ -1,5 +1,6 @@
 /* A call's target, and the report of its failure. */
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -95,6 +96,13 @@ void call_hide_place(struct call *call)
     rest = at + strlen(place);
     rest += strspn(rest, ": ");
     memmove(at, rest, strlen(rest) + 1);
+}
+
+size_t call_place_index(const struct call *call)
+{
+    const char *bracket = strchr(field_text(call->json, "place"), '[');
+
+    return bracket != NULL ? strtoul(bracket + 1, NULL, 10) : SIZE_MAX;
 }
 
 int call_report(struct call *call)

@@ -195,8 +195,7 @@ static int miss_changed_key(struct applier *a, size_t count)
 /* A node names a step only by its place, such as "then[3].put.value". */
 static int report_refusal(struct applier *a, size_t count)
 {
-    const char *place = strchr(field_text(a->call.json, "place"), '[');
-    size_t index = place != NULL ? strtoul(place + 1, NULL, 10) : SIZE_MAX;
+    size_t index = call_place_index(&a->call);
     struct buf key = {0};
     int exit;
 

@@ -12,6 +12,7 @@ struct delete_state {
     struct service_delete request;
     struct buf prefix;
     struct service_bounds bounds;
+    bool may_take_steps;
 };
 
 static void state_fini(void *state)
@@ -26,13 +27,19 @@ static void state_fini(void *state)
 static void delete_done(struct service_op *op, int status)
 {
     struct call *call = call_of(op);
-    const struct service_delete *request = &((struct delete_state *)call->state)->request;
+    const struct delete_state *s = call->state;
+    const struct service_delete *request = &s->request;
 
     if (status != DKV_OK && request->revision != 0) {
         reply_problem(call, &problem_partly_deleted,
                       "%" PRIu64 " keys were deleted, and then a step failed; repeat the request "
                       "for the rest",
                       request->deleted);
+    } else if (status == SERVICE_ETOO_MANY_CHANGES && s->may_take_steps) {
+        /* Only the locks that it leaves can make a step read too much. */
+        reply_problem(call, &problem_too_many_changes,
+                      "the range has more held locks than a delete can pass, which is about 30000 "
+                      "or 64 MiB; delete it in parts with from and to, or end them with locks=end");
     } else if (call_succeeded(call, status)) {
         call->is_replayed = request->is_replayed;
         reply_json(call,
@@ -108,5 +115,6 @@ void route_delete_prefix(struct call *call)
         !call_check_no_condition(
             call, "a prefix has no ETag; for a delete with conditions use POST /txn"))
         return;
+    s->may_take_steps = s->request.step.idempotency_key.len == 0;
     service_delete_range(&call->op, &s->request, delete_done);
 }

@@ -89,7 +89,7 @@ const struct problem problem_future_revision = {400, "future_revision",
 static const struct problem problem_not_owner = {
     403, "lease_not_owned", "The lease belongs to another token", OUTCOME_NONE};
 const struct problem problem_no_lease = {404, "lease_not_found", "No such lease", OUTCOME_NONE};
-const struct problem problem_locked = {409, "locked", "Another lease has the lock", OUTCOME_NONE};
+const struct problem problem_locked = {409, "locked", "The lock is taken", OUTCOME_NONE};
 static const struct problem problem_out_of_bounds = {409, "out_of_bounds",
                                                      "The sum is out of bounds", OUTCOME_NONE};
 static const struct problem problem_not_a_number = {409, "not_a_number",
@@ -100,8 +100,8 @@ static const struct problem problem_compacted = {410, "compacted", "The revision
                                                  OUTCOME_NONE};
 const struct problem problem_too_large = {413, "body_too_large", "The body is too large",
                                           OUTCOME_NONE};
-static const struct problem problem_too_many_changes = {
-    413, "too_many_changes", "Too much would change at once", OUTCOME_NONE};
+const struct problem problem_too_many_changes = {413, "too_many_changes",
+                                                 "Too much would change at once", OUTCOME_NONE};
 static const struct problem problem_answer_too_large = {
     413, "answer_too_large", "The answer would be too large", OUTCOME_NONE};
 static const struct problem problem_key_reused = {

@@ -24,8 +24,9 @@ extern const struct problem problem_bad_key, problem_bad_query, problem_bad_head
     problem_encoding, problem_right, problem_no_tokens, problem_bad_body, problem_upgrade,
     problem_not_possible, problem_majority, problem_not_now, problem_behind, problem_length;
 extern const struct problem problem_unknown_field, problem_wrong_type, problem_bad_ttl,
-    problem_bad_lease, problem_too_many_ops, problem_too_deep, problem_too_large,
-    problem_future_revision, problem_no_lease, problem_locked, problem_partly_deleted;
+    problem_bad_lease, problem_too_many_changes, problem_too_many_ops, problem_too_deep,
+    problem_too_large, problem_future_revision, problem_no_lease, problem_locked,
+    problem_partly_deleted;
 
 /* How a status is answered: by a problem with a fixed text, by a function, or else as a failure of
  * the storage.  A table of these ends with DKV_OK, and the first row that fits counts. */

@@ -199,6 +199,31 @@ def test_dkvctl_ends_locks_only_on_request():
         equal(node.ask_settled("GET", "/kv/?keys=1").json()["keys"], ["jobs/b"])
 
 
+def test_an_import_names_the_lock_at_which_it_stops():
+    with Cluster(1) as cluster:
+        take(cluster.leader(), "k150")
+        for value in "small", "large" * 10000:
+            records = [{"key": f"k{number}", "value": "", "ttl": "1h"} for number in range(200)]
+            records[150]["value"] = value
+            said = dkvctl.run(cluster.nodes, "import", "-", stdin="\n".join(map(json.dumps, records)), code=4).stderr
+            assert 'The key is "k150".' in said, said
+
+
+def test_a_delete_says_that_too_many_locks_are_in_its_way():
+    with Cluster(1) as cluster:
+        node = cluster.leader()
+        for _ in range(4):
+            lease = node.ask_settled("POST", "/leases", {"ttl": "1h"}).json()["id"]
+            puts = [{"put": {"key": f"jobs/{number}/{int(lease, 16):x}", "value": "", "lease": lease}}
+                    for number in range(10000)]
+            for first in range(0, len(puts), 125):
+                equal(node.ask_settled("POST", "/txn", {"then": puts[first:first + 125]}).status, 200)
+        answer = node.ask_settled("DELETE", "/kv/?prefix=jobs/")
+        equal(refusal(answer), (413, "too_many_changes"))
+        assert "held locks" in answer.json()["detail"], answer.body
+        equal(node.ask_settled("DELETE", "/kv/?prefix=jobs/&to=jobs/2").json()["locks_left"], 4 * 1112)
+
+
 def test_a_node_stops_cleanly_with_waiters():
     with Cluster(1, conf=CONF) as cluster:
         node = cluster.leader()
