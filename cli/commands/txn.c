@@ -59,6 +59,17 @@ static void print_results(const struct ctl *ctl, const json_t *results)
     buf_fini(&key);
 }
 
+static void say_appended(const json_t *appended)
+{
+    struct buf key = {0};
+
+    FOR_EACH_JSON (each, appended) {
+        if (field_bytes(each, "key", &key))
+            say("It has appended %s.", buf_to_text(&key));
+    }
+    buf_fini(&key);
+}
+
 static uint64_t count_changed_keys(const json_t *results)
 {
     uint64_t count = 0;
@@ -89,6 +100,7 @@ static int show(struct ctl *ctl, const json_t *answer)
             print_results(ctl, results);
         say("%s at revision %" PRIu64 ".", has_succeeded ? "Succeeded" : "The conditions failed",
             field_u64(answer, "revision"));
+        say_appended(json_object_get(answer, "appended"));
     }
     if (json_is_null(results))
         say_warning("the transaction is done, but its results cannot be read any more");

@@ -32,10 +32,14 @@ class Result:
 
 @dataclass(frozen=True)
 class TxnResult:
-    """It is true if the conditions held. `results` is None if the node could not recover them after the write."""
+    """It is true if the conditions held. `results` is None if the node could not recover them after the write.
+
+    `appended` has the new keys of its appends, even then.
+    """
     succeeded: bool
     revision: int
     results: list[Result] | None
+    appended: tuple[str, ...] = ()
 
     def __bool__(self) -> bool:
         return self.succeeded
@@ -51,7 +55,9 @@ def result_of(answer: dict[str, Any]) -> TxnResult:
         Result(items_of(each), has_next(each), each.get("deleted", 0), int(each["value"]) if "value" in each else None,
                text_of(each, "key") if "key" in each or "key_b64" in each else None, each.get("locks_left", 0))
         for each in answer["results"]]
-    return TxnResult(answer["succeeded"], answer["revision"], results)
+    appended = [text_of(each, "key") for each in answer.get("appended", [])]
+    appended += [result.key for result in results or [] if result.key is not None]
+    return TxnResult(answer["succeeded"], answer["revision"], results, tuple(appended))
 
 
 def encode(**fields: Any) -> dict[str, Any]:

@@ -10,6 +10,8 @@
 #include "api/native/txn_body.h"
 #include "api/rest/params.h"
 #include "base/minmax.h"
+#include "common/scratch.h"
+#include "kv/append.h"
 
 enum {
     PAGE_BYTES = 1 << 20,
@@ -131,6 +133,32 @@ static void end_result(void *ctx, const struct kv_txn_op *op, const struct kv_op
     buf_add_u8(&s->answer, '}');
 }
 
+/* The keys of appends need no history, so a retry gets them even without the other results. */
+static void add_appended(struct txn_state *s)
+{
+    const struct txn_body *body = &s->body;
+    bool is_else = kv_result_outcome(&s->txn.result) == KV_OUTCOME_ELSE;
+    size_t end = is_else ? body->op_count : body->then_count;
+    SCRATCH uint8_t key[KV_KEY_BYTES_MAX];
+    uint32_t count = 0;
+
+    for (size_t i = is_else ? body->then_count : 0; i < end; i++) {
+        const struct kv_txn_op *op = &body->ops[i];
+
+        /* An append with a TTL follows its grant. */
+        if (op->kind == KV_TXN_INNER)
+            op = &op->inner->then_ops[op->inner->then_count - 1];
+        if (op->kind != KV_TXN_APPEND)
+            continue;
+        buf_add_text(&s->answer, count == 0 ? ",\"appended\":[{" : "},{");
+        json_bytes_add(
+            &s->answer, "key",
+            kv_append_key(key, op->range.key, kv_result_sequence(&s->txn.result), count++));
+    }
+    if (count > 0)
+        buf_add_text(&s->answer, "}]");
+}
+
 /* A read that lacks memory waits for it.  If it was cut short, a page is the estimate. */
 static bool postpone(struct call *call, const struct txn_state *s)
 {
@@ -193,6 +221,8 @@ static void txn_done(struct service_op *op, int status)
     if (!has_results)
         buf_reset(&s->answer);
     begin_answer(s, has_results ? "[" : "null");
+    if (!has_results)
+        add_appended(s);
     buf_add_text(&s->answer, has_results ? "]}\n" : "}\n");
     reply_with(call, 200, &fields, s->answer.data, s->answer.len);
 }
