@@ -51,6 +51,23 @@ static bool is_digit(uint8_t byte)
     return byte >= '0' && byte <= '9';
 }
 
+bool kv_append_next_prefix(struct dkv_slice key, struct dkv_slice *prefix)
+{
+    const uint8_t *bytes = key.data;
+
+    while (++prefix->len + LEAD_BYTES < key.len) {
+        const uint8_t *lead =
+            memchr(bytes + prefix->len, LEAD[0], key.len - LEAD_BYTES - prefix->len);
+
+        if (lead == NULL)
+            return false;
+        prefix->len = (size_t)(lead - bytes);
+        if (memcmp(lead, LEAD, LEAD_BYTES) == 0 && is_digit(lead[LEAD_BYTES]))
+            return true;
+    }
+    return false;
+}
+
 /* Anybody may put any key, so its digits may end early. */
 uint64_t kv_append_sequence_after(struct dkv_slice prefix, struct dkv_slice key)
 {

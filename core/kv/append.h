@@ -31,6 +31,9 @@ struct kv_append_bounds {
 /* A range with every key that an append can make from this sequence number on.  It borrows `room`. */
 struct kv_range kv_append_range(struct kv_append_bounds *room, struct dkv_slice prefix,
                                 uint64_t sequence);
+/* Lengthens `prefix`, which begins the key, to the next one whose range has the key.  False:
+ * there is none. */
+bool kv_append_next_prefix(struct dkv_slice key, struct dkv_slice *prefix);
 /* The least sequence number whose range lacks the key.  It is at most KV_SEQUENCE_MAX + 1. */
 uint64_t kv_append_sequence_after(struct dkv_slice prefix, struct dkv_slice key);
 

@@ -1,6 +1,6 @@
 /* The sequence number of a transaction's appends (kv/append.h), which is chosen before it runs.
  *
- * The number follows from the revision and the records alone.  The tails only spare a scan, so
+ * The number follows from the revision and the records alone.  The tails only spare reads, so
  * members that remember different ones choose the same number. */
 #include <stdlib.h>
 
@@ -12,46 +12,86 @@
 
 /* --- the tails --- */
 
-static struct dkv_slice prefix_of(const struct machine_tail *tail)
+enum {
+    TAIL_BYTES_MAX = 4 << 20,
+    /* Each prefix is hashed, so a key with more of them would take quadratic time. */
+    PREFIXES_OF_KEY_MAX = 8
+};
+
+/* A prefix of recent appends.  No key exists in its kv_append_range from `free_from` on. */
+struct tail {
+    struct kv_table_link link;
+    uint64_t free_from;
+    bool lacks_mark;
+    size_t len;
+    uint8_t prefix[];
+};
+
+static struct dkv_slice prefix_of(const struct kv_table_link *link)
 {
-    return (struct dkv_slice){tail->prefix.data, tail->prefix.len};
+    const struct tail *tail = (const struct tail *)link;
+
+    return (struct dkv_slice){tail->prefix, tail->len};
 }
 
-static struct machine_tail *find_tail(struct machine_appends *a, struct dkv_slice prefix)
+static void free_tail(struct kv_table_link *link)
 {
-    for (size_t i = 0; i < a->tail_count; i++) {
-        if (kv_key_compare(prefix_of(&a->tails[i]), prefix) == 0)
-            return &a->tails[i];
+    free(link);
+}
+
+static void forget_tails(struct machine_appends *a)
+{
+    if (a->tail_bytes == 0)
+        return;
+    kv_table_clear(&a->tails, free_tail);
+    kv_table_fini(&a->tails);
+    a->tail_bytes = 0;
+}
+
+static struct tail *find_tail(const struct machine_appends *a, struct dkv_slice prefix)
+{
+    if (a->tail_bytes == 0)
+        return NULL;
+    return (struct tail *)kv_table_find(&a->tails, kv_table_hash(&a->tails, prefix), prefix);
+}
+
+static void remember_tail(struct kv_machine *m, struct dkv_slice prefix, uint64_t sequence)
+{
+    struct machine_appends *a = &m->appends;
+    struct tail *tail = find_tail(a, prefix);
+
+    if (tail == NULL) {
+        if (a->tail_bytes >= TAIL_BYTES_MAX)
+            forget_tails(a);
+        if (a->tail_bytes == 0)
+            kv_table_init(&a->tails, m->config.hash_key, prefix_of);
+        tail = xcalloc(1, sizeof(*tail) + prefix.len);
+        tail->len = prefix.len;
+        memcpy(tail->prefix, prefix.data, prefix.len);
+        kv_table_add(&a->tails, kv_table_hash(&a->tails, prefix), &tail->link);
+        a->tail_bytes += sizeof(*tail) + prefix.len;
     }
-    return NULL;
-}
-
-static void remember_tail(struct machine_appends *a, struct dkv_slice prefix, uint64_t sequence)
-{
-    struct machine_tail *tail = find_tail(a, prefix);
-
-    if (tail == NULL && a->tail_count < MACHINE__TAILS_MAX)
-        tail = &a->tails[a->tail_count++];
-    else if (tail == NULL)
-        tail = &a->tails[a->replaced_tails++ % MACHINE__TAILS_MAX];
-    buf_set(&tail->prefix, prefix);
     tail->free_from = sequence;
 }
 
 void machine__move_tails(struct kv_machine *m, struct dkv_slice created)
 {
-    for (size_t i = 0; i < m->appends.tail_count; i++) {
-        struct machine_tail *tail = &m->appends.tails[i];
+    struct machine_appends *a = &m->appends;
+    struct dkv_slice prefix = {created.data, 0};
 
-        tail->free_from =
-            max_u64(tail->free_from, kv_append_sequence_after(prefix_of(tail), created));
+    for (size_t count = 0; a->tail_bytes > 0 && kv_append_next_prefix(created, &prefix); count++) {
+        struct tail *tail = find_tail(a, prefix);
+
+        if (tail != NULL)
+            tail->free_from = max_u64(tail->free_from, kv_append_sequence_after(prefix, created));
+        if (count == PREFIXES_OF_KEY_MAX)
+            forget_tails(a);
     }
 }
 
 void machine__forget_appends(struct kv_machine *m)
 {
-    for (size_t i = 0; i < m->appends.tail_count; i++)
-        buf_fini(&m->appends.tails[i].prefix);
+    forget_tails(&m->appends);
     free(m->appends.prefixes.at);
     free(m->appends.bounds);
     m->appends = (struct machine_appends){0};
@@ -97,19 +137,25 @@ void machine__begin_appends(struct kv_machine *m)
         (void)kv_txn_walk(m->txn, &(struct kv_txn_walker){.op = pass_own_put, .ctx = &a->search});
 }
 
-static int pass_mark(struct kv_machine *m, struct dkv_slice prefix)
+static int pass_mark(struct kv_machine *m, struct dkv_slice prefix, const struct tail *tail)
 {
     struct machine_search *search = &m->appends.search;
     SCRATCH uint8_t key[KV_KEY_BYTES_MAX];
     struct overlay_item *item;
     uint64_t mark;
-    int status = machine__read(m, kv_mark_key(key, prefix), &item);
+    int status;
 
+    if (tail != NULL && tail->lacks_mark)
+        machine__know_absent(m, kv_mark_key(key, prefix));
+    status = machine__read(m, kv_mark_key(key, prefix), &item);
     if (status != DKV_OK || !item->exists)
         return status;
     if (kv_mark_decode(item->key, item->record.value, &mark) != DKV_OK)
         return KV_EDAMAGED;
     search->low = max_u64(search->low, mark + 1);
+    /* A restore brings back an older mark, which keeps its lead to pass the dropped keys. */
+    if (mark >= m->revision && item->record.revision < m->revision)
+        search->low = max_u64(search->low, mark + (m->revision - item->record.revision));
     return DKV_OK;
 }
 
@@ -151,7 +197,7 @@ static int pass_keys(struct kv_machine *m, struct dkv_slice prefix)
         begin_probe(m, prefix, search->low + (search->high - search->low) / 2);
     }
     search->high = 0;
-    remember_tail(&m->appends, prefix, search->low);
+    remember_tail(m, prefix, search->low);
     return DKV_OK;
 }
 
@@ -162,8 +208,8 @@ int machine__choose_sequence(struct kv_machine *m, uint64_t *sequence_out)
 
     for (; search->done < a->prefixes.count && search->low <= KV_SEQUENCE_MAX; search->done++) {
         struct dkv_slice prefix = a->prefixes.at[search->done];
-        const struct machine_tail *tail = find_tail(a, prefix);
-        int status = pass_mark(m, prefix);
+        const struct tail *tail = find_tail(a, prefix);
+        int status = pass_mark(m, prefix, tail);
         bool is_known = search->high == 0 && tail != NULL && tail->free_from <= search->low;
 
         if (status == DKV_OK && !is_known && search->low <= KV_SEQUENCE_MAX)
@@ -187,9 +233,13 @@ void machine__write_marks(struct kv_machine *m, uint64_t sequence)
 
     put_u64(value, sequence);
     for (size_t i = 0; i < m->appends.prefixes.count; i++) {
-        struct overlay_item *item = machine__item(m, kv_mark_key(key, m->appends.prefixes.at[i]));
+        struct dkv_slice prefix = m->appends.prefixes.at[i];
+        struct overlay_item *item = machine__item(m, kv_mark_key(key, prefix));
+        struct tail *tail = find_tail(&m->appends, prefix);
 
         if (sequence > m->revision || item->exists)
             machine__write(m, item, sequence > m->revision ? &mark : NULL);
+        if (tail != NULL)
+            tail->lacks_mark = !item->exists;
     }
 }

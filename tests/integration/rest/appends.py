@@ -15,6 +15,7 @@ from nodes import PATIENCE_S, SRCDIR, WORK, Answer, Cluster, Node, Tap, equal, q
 
 sys.path.insert(0, SRCDIR + "/contrib/python")
 import dkv  # noqa: E402
+from dkv._txn import result_of  # noqa: E402
 
 AHEAD = "log/z-0000000000900000-0003"
 
@@ -80,6 +81,38 @@ def test_a_retry_gets_the_same_key_at_each_node_after_a_compaction() -> None:
         body = {"then": [{"append": {"prefix": "log/", "value": "y"}}, {"get": {"prefix": "log/"}}]}
         appended, shown = must(follower, "POST", "/txn", body, headers=once()).json()["results"]
         equal([shown["items"][-1]["key"], items_of(follower)[-1][0]], [appended["key"]] * 2)
+
+
+def test_a_retry_gets_its_keys_although_the_other_results_are_compacted() -> None:
+    branch = [{"append": {"prefix": "log/", "value": "x", "ttl": "1h"}}, {"delete": {"key": "a"}},
+              {"delete": {"key": "b"}}, {"append": {"prefix": "other/", "value": "y"}}]
+    with Cluster(1) as cluster:
+        node, = cluster.nodes
+        node.put(AHEAD, "imported")
+        for body in {"then": branch}, {"if": [{"key": "a", "exists": True}], "then": branch[1:], "else": branch}:
+            request = "POST", "/txn", body, once()
+            first = node.ask_settled(*request).json()
+            later = must(node, "POST", "/kv/log/?append=1", "later").json()["revision"]
+            must(node, "POST", f"/compact?revision={later}")
+            wait_for(lambda: node.ask_settled(*request).json()["results"] is None, "the end of that history")
+            again = node.ask_settled(*request).json()
+            equal((again["results"], again.get("appended")), (None, first["results"][::3]))
+            keys = tuple(result["key"] for result in first["results"][::3])
+            equal([result_of(answer).appended for answer in (first, again)], [keys, keys])
+
+
+def test_keys_that_are_far_ahead_of_the_revision_rise_after_a_restore() -> None:
+    backup = new_directory() / "backup"
+    with Cluster(1) as cluster:
+        node, = cluster.nodes
+        node.put("log/z-5000000000000000-0000", "imported")
+        keys = [append(node)]
+        dkvctl.run([node], "snapshot", "save", backup)
+        for _ in range(2):
+            keys += [append(node), append(node)]
+            dkvctl.run([node], "snapshot", "restore", backup)
+        keys.append(append(node))
+        equal(keys, sorted(set(keys)))
 
 
 def test_keys_rise_after_an_import_a_backup_and_a_recovery_to_a_revision() -> None:

@@ -67,9 +67,43 @@ static void test_the_order_after_imported_keys_outlasts_a_delete_and_a_restart(v
     assert_int_equal(append_to(rig, "a/"), 100001);
     (void)rig_run(rig, encode_txn(TXN(delete_prefix("a/", 0))));
     assert_int_equal(rig_reopen(rig), DKV_OK);
-    assert_int_equal(append_to(rig, "a/"), 100002);
+    assert_int_equal(append_to(rig, "a/"), 100003);
     assert_true(append_to(rig, "b/") < 1000);
     rig_check(rig);
+}
+
+static void test_appends_to_known_prefixes_read_nothing(void **state)
+{
+    struct rig *rig = *state;
+    unsigned gets = 0;
+
+    for (int round = 0; round < 2; round++) {
+        gets = rig->store->gets;
+        for (int i = 0; i < 100; i++) {
+            char prefix[KEY_SIZE];
+
+            (void)snprintf(prefix, sizeof(prefix), "z-1/%d/", i);
+            (void)append_to(rig, prefix);
+        }
+    }
+    assert_int_equal(rig->store->gets, gets);
+    rig_check(rig);
+}
+
+static void test_a_key_that_is_ahead_in_many_prefixes_is_passed_in_each(void **state)
+{
+    static const char key[] = "az-1z-1z-1z-1z-1z-1z-1z-1z-1z-1z-1z-1";
+    struct rig *rig = *state;
+
+    for (int len = 1; len < (int)strlen(key); len += 3) {
+        char prefix[KEY_SIZE], appended[KEY_SIZE];
+
+        (void)snprintf(prefix, sizeof(prefix), "%.*s", len, key);
+        (void)append_to(rig, prefix);
+        (void)rig_run(rig, plain_put(text(key), text("x")));
+        assert_true(strcmp(key_of(appended, prefix, append_to(rig, prefix), 0), key) > 0);
+        (void)rig_run(rig, encode_txn(TXN(delete_prefix("a", 0))));
+    }
 }
 
 static void test_a_mark_goes_once_the_revision_has_passed_it(void **state)
@@ -180,6 +214,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         WITH(test_a_key_has_the_revision_and_the_position),
         WITH(test_the_order_after_imported_keys_outlasts_a_delete_and_a_restart),
+        WITH(test_appends_to_known_prefixes_read_nothing),
+        WITH(test_a_key_that_is_ahead_in_many_prefixes_is_passed_in_each),
         WITH(test_a_mark_goes_once_the_revision_has_passed_it),
         WITH(test_a_put_of_the_same_transaction_is_not_overwritten),
         WITH(test_a_prefix_without_a_later_key_refuses_only_its_own_appends),
