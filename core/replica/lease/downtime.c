@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "kv/log_time.h"
 #include "kv/versions.h"
+#include "replica/members/api.h"
 #include "replica/time/api.h"
 
 enum {
@@ -68,11 +69,16 @@ uint64_t lease__projected_ttl_ms(const struct replica *r)
 }
 
 /* Once keys have got new deadlines, a later answer could no longer be counted. */
+static bool may_await_member(const struct replica *r)
+{
+    return kv_state_has_ttls(&r->state) &&
+           r->now_us < r->lease->downtime.since_us + DISPUTE_WAIT_US;
+}
+
 static bool awaits_further_clock(const struct replica *r, const struct time_measurement *measured,
                                  uint64_t clock_ms)
 {
-    return kv_state_has_ttls(&r->state) &&
-           r->now_us < r->lease->downtime.since_us + DISPUTE_WAIT_US &&
+    return may_await_member(r) &&
            measured->most_ms > max_u64(measured->ttl_clock_ms, clock_ms) + KV_TIME_SKEW_MS;
 }
 
@@ -82,6 +88,9 @@ static void measure(struct replica *r)
     uint64_t clock_ms = lease__projected_ttl_ms(r);
     struct time_measurement measured = {0};
 
+    /* A member that is about to start may have been upgraded too. */
+    if (!is_readable_by_all(r) && !members__has_met_all(r) && may_await_member(r))
+        return;
     if (is_readable_by_all(r) &&
         (!time__measure(r, d->since_us, &measured) || awaits_further_clock(r, &measured, clock_ms)))
         return;

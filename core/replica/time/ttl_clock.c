@@ -188,7 +188,8 @@ static struct shown_time shown_by(const struct replica *r, const struct replica_
 }
 
 /* By how much all running members have got ahead of their readings, because the TTL clock has not
- * counted that time.  The members that are down have got ahead by as much. */
+ * counted that time.  The members that are down have got ahead by as much.  A clock that was set
+ * back says nothing about that time. */
 static uint64_t uncounted_ms(const struct replica *r, const struct kv_readings *old,
                              uint64_t clock_ms)
 {
@@ -199,7 +200,8 @@ static uint64_t uncounted_ms(const struct replica *r, const struct kv_readings *
         uint64_t expected_ms = kv_readings_time_ms(old, member, clock_ms);
         uint64_t shown_ms = shown_by(r, &r->peers[i]).least_ms;
 
-        if (shown_ms != 0 && kv_readings_find(old, member) != NULL)
+        if (shown_ms != 0 && kv_readings_find(old, member) != NULL &&
+            !kv_time_steps_back(expected_ms, shown_ms))
             least_ms = min_u64(least_ms, max_u64(shown_ms, expected_ms) - expected_ms);
     }
     return least_ms == UINT64_MAX ? 0 : least_ms;

@@ -137,6 +137,20 @@ static void test_the_stop_of_an_upgrade_counts_by_the_time_in_the_log(void **sta
     assert_ends(all, start(all->count), OF_KEY, end_us, EXACT_MS);
 }
 
+static void test_the_stop_of_an_upgrade_counts_if_a_member_starts_after_the_election(void **state)
+{
+    uint64_t end_us;
+    uint32_t leader;
+
+    ((struct replicas *)*state)->nodes[2].entry_version = KV_READ_BY_ALL;
+    end_us = put_key(begin(state));
+    stop_for(DOWN_MS);
+    all->nodes[2].entry_version = KV_COMMAND_VERSION;
+    leader = start(2);
+    replicas_start(all, 2);
+    assert_ends(all, leader, OF_KEY, end_us, EXACT_MS);
+}
+
 /* --- wrong clocks --- */
 
 static void test_one_wrong_clock_ends_no_key(void **state)
@@ -229,6 +243,24 @@ static void test_a_late_member_decides_between_two_clocks(void **state)
     assert_ends(all, leader, OF_KEY, end_us, EXACT_MS);
 }
 
+/* The member that was down has also seen the first stop, which the key is younger than. */
+static void test_a_stop_that_one_clock_has_hidden_ends_no_later_key(void **state)
+{
+    uint64_t end_us;
+    uint32_t leader;
+
+    (void)put_key(begin(state));
+    stop_for(DOWN_MS);
+    errors_ms[0] = -HOUR_MS;
+    leader = start(2);
+    replicas_run(all, MS(SLACK_MS));
+    put_keys(leader, FURTHER, 1, false);
+    end_us = all->now_us + MS(TTL_MS);
+    stop_for(0);
+    errors_ms[0] = 0;
+    assert_ends(all, start(3), FURTHER, end_us, EXACT_MS);
+}
+
 static void test_the_shorter_of_two_downtimes_counts(void **state)
 {
     uint64_t end_us = put_key(begin(state));
@@ -292,6 +324,7 @@ int main(void)
         DURABLE(test_a_cluster_without_ttls_logs_nothing_of_version_9),
         DURABLE(test_no_downtime_counts_beside_a_member_of_the_last_release),
         DURABLE(test_the_stop_of_an_upgrade_counts_by_the_time_in_the_log),
+        DURABLE(test_the_stop_of_an_upgrade_counts_if_a_member_starts_after_the_election),
         DURABLE(test_one_wrong_clock_ends_no_key),
         DURABLE(test_a_corrected_clock_does_not_agree_with_a_wrong_one),
         DURABLE(test_clocks_that_are_always_wrong_cancel_out),
@@ -299,6 +332,7 @@ int main(void)
         ONE_DURABLE(test_a_step_of_all_running_clocks_ends_no_key),
         ONE_DURABLE(test_a_clock_that_was_set_before_the_first_key_ends_none),
         DURABLE(test_a_late_member_decides_between_two_clocks),
+        DURABLE(test_a_stop_that_one_clock_has_hidden_ends_no_later_key),
         DURABLE(test_the_shorter_of_two_downtimes_counts),
         DURABLE(test_only_the_lease_of_a_lock_is_renewed_in_memory),
     };
