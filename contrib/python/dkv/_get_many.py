@@ -1,7 +1,8 @@
 """Reads any number of keys at one revision.
 
 A transaction reads only the present, and a limited number of keys. So the first one sets the revision, and a key that
-may have changed before a later one is read again from the history.
+may have changed before a later one is read again from the history. A transaction also deletes the expired keys
+that it meets, which the history still has. So if a key from there is on a lease, all are read once more.
 """
 from __future__ import annotations
 
@@ -25,7 +26,7 @@ BATCH_KEYS = 128
 class Reading:
     def __init__(self, transport: Transport, deadline: float) -> None:
         self.transport, self.deadline, self.binding = transport, deadline, Binding()
-        self.batch_keys = BATCH_KEYS
+        self.batch_keys, self.may_have_expired = BATCH_KEYS, False
 
     async def batch(self, keys: list[str], first: int) -> tuple[int, list[Item | None]]:
         """Returns a revision, and the items of as many keys as the node takes at once."""
@@ -59,7 +60,10 @@ class Reading:
             revision, items = await self.batch(keys, len(found))
             for item in items:
                 is_same = revision == wanted or (item and item.revision <= wanted)
-                found.append(item if is_same else await self.earlier(keys[len(found)], wanted))
+                if not is_same:
+                    item = await self.earlier(keys[len(found)], wanted)
+                    self.may_have_expired |= item is not None and item.lease is not None
+                found.append(item)
         return {key: item for key, item in zip(keys, found) if item}
 
 
@@ -70,7 +74,8 @@ async def get_many(self: BaseClient, keys: Iterable[str], *, timeout: Seconds | 
     unique, reading = [*dict.fromkeys(keys)], Reading(self._transport, await self._transport.deadline(timeout))
     while unique:
         try:
-            return await reading.all(unique)
+            found = await reading.all(unique)
+            return await reading.all(unique) if reading.may_have_expired else found
         except Error as error:
             if error.code != "compacted":
                 raise

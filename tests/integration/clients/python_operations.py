@@ -163,6 +163,17 @@ def test_get_many_reads_one_revision_while_the_keys_change():
         client.get_many("g/000")
 
 
+def test_get_many_takes_no_key_from_the_history_that_may_have_expired():
+    keys, relay = [f"e/{number:03}" for number in range(200)], Relay(node)
+    client.put(keys[-1], "code", ttl=3600)
+
+    def end_the_key_as_its_batch_would(data):
+        if dkv.get(keys[-1])["get"]["key_b64"].encode() in data:
+            client.delete(keys[-1])
+    relay.on_request = end_the_key_as_its_batch_would
+    equal(through(relay).get_many(keys), {})
+
+
 def test_get_many_keeps_to_the_limits_of_a_transaction():
     keys, value = [f"large/{number}" for number in range(18)], bytes(1 << 20).replace(b"\0", b"x")
     for key in keys:
