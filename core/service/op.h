@@ -99,7 +99,6 @@ struct service_scope {
     struct kv_range keys;
     struct dkv_slice after; /* as in a list */
     bool is_reverse;
-    uint64_t limit; /* The read looks at no more keys; 0: it may look at all. */
 };
 
 /* The service's own, for read/expired.h. */

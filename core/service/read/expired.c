@@ -27,16 +27,14 @@ struct expired_search {
     ARRAY(struct kv_range) ranges;
     size_t ranges_done;
     struct buf after;        /* The range has no expired key up to this one. */
-    uint64_t live;           /* keys up to there */
     uint64_t base, clock_ms; /* of the first barrier that had the TTL clock; 0: none had */
-    bool has_progressed;     /* since the request was last overdue */
+    bool has_progressed;     /* since the last barrier */
 
     /* The present part. */
     struct service_range scan;
     uint64_t keys;
     struct buf leased; /* a piece with the keys that are on a lease */
     size_t leased_count, offset;
-    size_t page_end; /* The keys from this offset on are beyond the limit of the scope. */
     struct piece_item item;
     uint8_t lease_key[KV_LEASE_KEY_BYTES];
     ARRAY(struct kv_timer) due;
@@ -100,7 +98,6 @@ static void begin_range(struct expired_search *s)
 {
     buf_reset(&s->after);
     buf_add(&s->after, s->op->expired.scope.after.data, s->op->expired.scope.after.len);
-    s->live = 0;
 }
 
 /* A key that was alive when the read began may be shown, so a later barrier moves no limit. */
@@ -118,23 +115,19 @@ static void on_revision(struct service_op *op, int status)
         finish(s, status);
         return;
     }
-    /* At another revision, other keys may fill the page. */
-    if (op->expired.scope.limit != 0)
-        begin_range(s);
     scan_part(s);
 }
 
-/* Deleting a million keys takes longer than the request timeout. */
+/* Deleting a million keys takes longer than the request timeout, so each step gets its own. */
 static void renew_revision(struct expired_search *s)
 {
-    if (service_op_is_overdue(s->op)) {
-        if (!s->has_progressed || !service__park(s->op)) {
-            finish(s, DKV_EUNAVAIL);
-            return;
-        }
-        s->has_progressed = false;
-    }
-    service_await_revision(s->op, 0, SERVICE_LINEARIZABLE, on_revision);
+    if (s->has_progressed)
+        (void)service__park(s->op);
+    s->has_progressed = false;
+    if (service_op_is_overdue(s->op))
+        finish(s, DKV_EUNAVAIL);
+    else
+        service_await_revision(s->op, 0, SERVICE_LINEARIZABLE, on_revision);
 }
 
 /* DKV_ENOTSUP: the leader knows a member of 0.11, so no downtime counts, and it keeps up. */
@@ -175,16 +168,10 @@ static void end_due_leases(struct expired_search *s)
 
 static void pass_part(struct expired_search *s)
 {
-    uint64_t limit = s->op->expired.scope.limit;
-
     s->has_progressed = true;
-    s->live += s->keys;
-    if (s->scan.has_more && (limit == 0 || s->live < limit)) {
+    if (s->scan.has_more) {
         buf_set(&s->after, reads_slice(&s->scan.after));
-        if (limit == 0)
-            renew_revision(s);
-        else
-            scan_part(s);
+        renew_revision(s);
     } else if (++s->ranges_done < s->ranges.count) {
         begin_range(s);
         scan_part(s);
@@ -231,8 +218,7 @@ static bool read_next_lease(struct service_loop *loop)
 {
     struct expired_search *s = container_of(loop, struct expired_search, loop);
 
-    if (s->status != DKV_OK || (s->offset >= s->page_end && s->due.count == 0) ||
-        !reads_piece_next(&s->leased, &s->offset, &s->item))
+    if (s->status != DKV_OK || !reads_piece_next(&s->leased, &s->offset, &s->item))
         return false;
     service_read_key(s->op, kv_lease_key(s->lease_key, s->item.record.lease), 0, on_lease);
     return true;
@@ -241,16 +227,9 @@ static bool read_next_lease(struct service_loop *loop)
 static bool on_key(struct service_range *scan, struct dkv_slice key, const struct kv_record *record)
 {
     struct expired_search *s = container_of(scan, struct expired_search, scan);
-    uint64_t limit = s->op->expired.scope.limit;
 
     if (s->keys == PART_KEYS || s->leased_count == KV_EXPIRE_MAX)
         return false;
-    /* Keys beyond the page are ended too, or a short page among expired keys would take many entries. */
-    if (limit != 0 && s->live + s->keys == limit) {
-        s->page_end = s->leased.len;
-        if (s->first_due == 0)
-            return false;
-    }
     s->keys++;
     if (record->lease != 0) {
         reads_piece_add(&s->leased, key, record);
@@ -268,23 +247,43 @@ static void on_scanned(struct service_op *op, int status)
         end_part(s);
 }
 
+static void on_single_key(struct service_op *op, int status)
+{
+    struct service_range *scan = &op->expired.search->scan;
+
+    scan->has_more = status == DKV_OK && !on_key(scan, scan->keys.key, op->record);
+    on_scanned(op, status == DKV_ENOENT ? DKV_OK : status);
+}
+
+static void read_single_key(struct service_op *op, int status)
+{
+    if (status == DKV_OK)
+        service_read_key(op, op->expired.search->scan.keys.key, op->revision, on_single_key);
+    else
+        on_scanned(op, status);
+}
+
 static void scan_part(struct expired_search *s)
 {
     const struct service_scope *scope = &s->op->expired.scope;
 
     s->keys = s->leased_count = s->offset = s->due.count = 0;
     s->is_outdated = false;
-    s->page_end = SIZE_MAX;
     buf_reset(&s->leased);
     s->scan.keys = s->ranges.at[s->ranges_done];
     s->scan.is_reverse = scope->is_reverse;
     s->scan.revision = s->op->revision;
     s->scan.keys_only = true;
-    s->scan.expected = scope->limit != 0 && s->first_due == 0 ? scope->limit + 1 : 0;
     s->scan.item = on_key;
     buf_reset(&s->scan.after);
     buf_add(&s->scan.after, s->after.data, s->after.len);
-    service_read_range(s->op, &s->scan, on_scanned);
+    if (s->scan.keys.kind != KV_RANGE_KEY) {
+        service_read_range(s->op, &s->scan, on_scanned);
+        return;
+    }
+    /* Not every storage can list.  A get may end at once, so the keys of a transaction would nest. */
+    service__begin(s->op, read_single_key);
+    service__defer(s->op, service__succeed);
 }
 
 /* --- the beginning --- */

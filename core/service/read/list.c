@@ -156,11 +156,11 @@ void service_list(struct service_op *op, struct service_list *list,
         seek_past(list, common);
     else
         buf_add(&list->range.after, list->after.data, list->after.len);
+    /* The scope goes beyond the page, because the later pages are read at the same revision. */
     service_await_keys(op,
                        &(struct service_scope){.keys = list->range.keys,
                                                .after = reads_slice(&list->range.after),
-                                               .is_reverse = list->is_reverse,
-                                               .limit = list->separator.len == 0 ? list->limit : 0},
+                                               .is_reverse = list->is_reverse},
                        list->revision, consistency, on_revision);
 }
 

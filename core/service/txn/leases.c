@@ -51,7 +51,7 @@ static bool begin(struct service_op *op, struct service_lease *lease, bool is_wr
     dkv_assert(done != NULL && lease->done == NULL && op->done == NULL);
     op->compound = lease;
     op->is_write = is_write;
-    op->barrier.wants_ages = !is_write;
+    op->barrier.wants_ages = op->barrier.wants_ttl_clock = !is_write;
     lease->op = op;
     lease->done = done;
     if (status != DKV_OK)

@@ -231,10 +231,13 @@ static void await_revision(struct service_stream *stream)
     stream->phase = STREAM_STARTING;
     if (status == DKV_OK && !service__park(op))
         status = SERVICE_ETOO_MANY_WAITING;
-    if (status == DKV_OK)
-        service_await_revision(op, stream->since, SERVICE_LINEARIZABLE, on_revision);
-    else
+    if (status != DKV_OK)
         stream->ops->ended(stream, status);
+    else if (stream->sends_keys)
+        service_await_keys(op, &(struct service_scope){.keys = stream->scope.keys}, stream->since,
+                           SERVICE_LINEARIZABLE, on_revision);
+    else
+        service_await_revision(op, stream->since, SERVICE_LINEARIZABLE, on_revision);
 }
 
 void service_stream_start(struct service_stream *stream, struct service_op *op)

@@ -15,12 +15,14 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import dkvctl
+import lone_node
 from clocks import HOUR_S, YEAR_S, shifted_clock
 from etcd_cluster import EtcdCluster, EtcdNode
 from nodes import PATIENCE_S, Cluster, Node, Tap, equal, tests_of, wait_for
 
 CONF = "[raft]\nelection_timeout = 1s\n"
 HELD = "lock", "granted"
+CODE_TTL_S = HOUR_S + 1
 
 
 def restart(cluster: Cluster, *shifts_s: int) -> Node:
@@ -34,7 +36,7 @@ def restart(cluster: Cluster, *shifts_s: int) -> Node:
 
 
 def fill(node: Node) -> None:
-    node.put("code", "482913", "?ttl=1h")
+    node.put("code", "482913", f"?ttl={CODE_TTL_S}s")
     node.put("session", "cart", "?ttl=5h")
     node.put("granted", "", "?lease=" + node.ask_settled("POST", "/leases", {"ttl": "1h"}).json()["id"])
     equal(node.ask_settled("POST", "/lock/lock?ttl=1h").status, 200)
@@ -79,16 +81,26 @@ def test_three_nodes_count_a_stop_and_a_backup_and_outvote_one_clock() -> None:
         equal(round(left_s(node, "granted") / HOUR_S), 1)
 
 
-def etcd_count(node: EtcdNode) -> int:
+def etcd_count(node: EtcdNode, **fields: object) -> int:
     def attempt() -> list[int]:
         with contextlib.closing(http.client.HTTPConnection(node.etcd, timeout=PATIENCE_S)) as connection:
-            connection.request("POST", "/v3/kv/range", json.dumps({"key": "Y29kZQ=="}))
+            connection.request("POST", "/v3/kv/range", json.dumps({"key": "Y29kZQ==", **fields}))
             response = connection.getresponse()
             return [int(json.load(response).get("count", 0))] if response.status == 200 else []
     return wait_for(attempt, "an answer to a range")[0]
 
 
+def first_events(node: Node, query: str) -> list[object]:
+    def attempt() -> list[bytes]:
+        answer = node.ask("GET", "/watch?initial=1&" + query, lines=2)
+        return answer.body.splitlines() if answer.status == 200 else []
+    return list(json.loads(wait_for(attempt, "a watch")[1])["events"])
+
+
 ASSERT_ABSENT = (
+    lambda node: equal(first_events(node, "prefix=code"), []),
+    lambda node: equal([lease for lease in node.ask_settled("GET", "/leases").json()["leases"]
+                        if lease["ttl_ms"] == CODE_TTL_S * 1000], []),
     lambda node: equal(node.get("code"), None),
     lambda node: equal(node.ask_settled("GET", "/kv/?prefix=code").json()["items"], []),
     lambda node: equal(etcd_count(node), 0),
@@ -134,6 +146,19 @@ def test_no_request_finds_an_expired_key_after_a_stop_a_restore_or_a_start_from_
         assert_first_requests_miss_the_code(cluster)
 
 
+def test_a_range_of_etcd_waits_for_many_expired_keys() -> None:
+    with EtcdCluster(1, "lmdb", CONF) as cluster:
+        node = cluster.leader()
+        for first in range(0, 10000, 125):
+            puts = [{"put": {"key": f"code{first + i}", "value": "", "ttl": "1h"}} for i in range(125)]
+            equal(node.ask_settled("POST", "/txn", {"then": puts}).status, 200)
+        cluster.stop()
+        with unittest.mock.patch.dict(os.environ, shifted_clock(2 * HOUR_S)):
+            node.start()
+        wait_for(node.listens)
+        equal(etcd_count(node, range_end="AA==", count_only=True), 0)
+
+
 def test_a_single_node_counts_a_freeze_and_believes_its_clock_at_a_start() -> None:
     with Cluster(1, "lmdb", CONF) as cluster:
         node = cluster.leader()
@@ -145,6 +170,20 @@ def test_a_single_node_counts_a_freeze_and_believes_its_clock_at_a_start() -> No
         equal(node.get("brief"), None)
         equal(hours_left(restart(cluster, -HOUR_S)), [1, 5, 1, 1])
         equal(hours_left(restart(cluster, HOUR_S)), [0, 3, 1, 1])
+
+
+def test_a_survivor_that_is_recovered_alone_counts_the_outage() -> None:
+    with Cluster(3, "lmdb", CONF) as cluster:
+        node = cluster.leader()
+        fill(node)
+        for each in cluster.nodes:
+            each.kill()
+        with unittest.mock.patch.dict(os.environ, shifted_clock(2 * HOUR_S)):
+            code, report = lone_node.dkvd("--recover-alone", node.path)
+            equal(code, 0, report)
+            node.start()
+        wait_for(node.listens)
+        equal([round(left_s(node, key) / HOUR_S) for key in ("code", "session", "granted")], [0, 3, 1])
 
 
 tap = Tap()

@@ -159,7 +159,8 @@ static void release(struct service_op *op)
 
 static bool park(struct service_op *op)
 {
-    (void)op;
+    if (!world.refuses_waiters)
+        container_of(op, struct caller, op)->age_us = 0;
     return !world.refuses_waiters;
 }
 

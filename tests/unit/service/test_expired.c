@@ -35,7 +35,7 @@ static void put_keys(char letter, uint64_t count, uint64_t ttl_ms)
         char keys[PER_TXN][KEY_SIZE];
 
         for (size_t i = 0; i < part; i++) {
-            uint64_t lease = (uint64_t)letter * MANY + first + i;
+            uint64_t lease = (uint64_t)letter * 2 * MANY + first + i;
             int len = snprintf(keys[i], KEY_SIZE, "%c%04u", letter, (unsigned)(first + i));
 
             ops[2 * i] = kv_grant_for_key(lease, ttl_ms);
@@ -114,12 +114,13 @@ static void on_item(struct service_list *list, struct dkv_slice key, const struc
     container_of(list, struct read, list)->items++;
 }
 
-static uint64_t list_page(uint64_t limit, bool is_reverse)
+static uint64_t list_page(const char *prefix, uint64_t limit, bool is_reverse)
 {
     struct read r;
     struct service_op *op = open_read(&r);
 
     r.list = (struct service_list){.limit = limit, .is_reverse = is_reverse, .item = on_item};
+    buf_add_text(&r.list.prefix, prefix);
     service_list(op, &r.list, SERVICE_LINEARIZABLE, on_done);
     assert_int_equal(finish(&r), DKV_OK);
     return r.items;
@@ -133,6 +134,15 @@ static void test_a_get_ends_only_its_own_key(void **state)
     assert_int_equal(get("b0001", SERVICE_LINEARIZABLE, on_done), DKV_ENOENT);
     assert_int_equal(state_of_node()->keys, 4);
     assert_int_equal(get("c0000", SERVICE_LINEARIZABLE, on_got), DKV_OK);
+}
+
+static void test_a_get_needs_no_ordered_storage(void **state)
+{
+    (void)state;
+    expire_keys(3, TTL_MS);
+    world.serving->store.caps &= ~DKV_CAP_ORDERED;
+    assert_int_equal(get("c0000", SERVICE_LINEARIZABLE, on_done), DKV_OK);
+    assert_int_equal(get("b0001", SERVICE_LINEARIZABLE, on_done), DKV_ENOENT);
 }
 
 static void test_a_get_that_tells_the_time_left_allows_no_lag(void **state)
@@ -151,8 +161,8 @@ static void test_reads_of_other_keys_log_nothing(void **state)
     writes = world.serving->asked[REQUEST_WRITE];
     assert_int_equal(get("a", SERVICE_LINEARIZABLE, on_done), DKV_OK);
     assert_int_equal(get("c0000", SERVICE_LINEARIZABLE, on_done), DKV_OK);
-    assert_int_equal(list_page(1, false), 1);
-    assert_int_equal(list_page(1, true), 1);
+    assert_int_equal(list_page("a", 1, false), 1);
+    assert_int_equal(list_page("c", 1, true), 1);
     assert_int_equal(world.serving->asked[REQUEST_WRITE], writes);
 }
 
@@ -163,8 +173,17 @@ static void test_a_short_page_passes_many_expired_keys_in_few_entries(void **sta
     (void)state;
     expire_keys(MANY, TTL_MS);
     writes = world.serving->asked[REQUEST_WRITE];
-    assert_int_equal(list_page(2, false), 2);
+    assert_int_equal(list_page("", 2, false), 2);
     assert_in_range(world.serving->asked[REQUEST_WRITE] - writes, 3, 4);
+}
+
+/* The later pages are read at the revision of the first. */
+static void test_a_first_page_leaves_no_expired_key_for_later_ones(void **state)
+{
+    (void)state;
+    expire_keys(3, TTL_MS);
+    assert_int_equal(list_page("", 1, false), 1);
+    assert_int_equal(state_of_node()->keys, 2);
 }
 
 static void test_a_count_has_no_expired_key(void **state)
@@ -176,6 +195,24 @@ static void test_a_count_has_no_expired_key(void **state)
     service_count(open_read(&r), &r.count, SERVICE_LINEARIZABLE, on_done);
     assert_int_equal(finish(&r), DKV_OK);
     assert_int_equal(r.count.count, 2);
+}
+
+static struct read slow;
+
+static void delay_barriers(void *ctx, struct request *request)
+{
+    (void)ctx;
+    if (request->kind == REQUEST_BARRIER)
+        slow.caller.age_us += world.backend->request_timeout_us * 2 / 5;
+}
+
+static void test_a_read_that_makes_progress_outlasts_the_request_timeout(void **state)
+{
+    (void)state;
+    expire_keys((uint64_t)2 * MANY, TTL_MS);
+    world.hooks->answered = delay_barriers;
+    service_count(open_read(&slow), &slow.count, SERVICE_LINEARIZABLE, on_done);
+    assert_int_equal(finish(&slow), DKV_OK);
 }
 
 static void test_the_condition_of_a_read_meets_no_expired_key(void **state)
@@ -215,10 +252,13 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_a_get_ends_only_its_own_key),
+        TEST(test_a_get_needs_no_ordered_storage),
         TEST(test_a_get_that_tells_the_time_left_allows_no_lag),
         TEST(test_reads_of_other_keys_log_nothing),
         TEST(test_a_short_page_passes_many_expired_keys_in_few_entries),
+        TEST(test_a_first_page_leaves_no_expired_key_for_later_ones),
         TEST(test_a_count_has_no_expired_key),
+        TEST(test_a_read_that_makes_progress_outlasts_the_request_timeout),
         TEST(test_the_condition_of_a_read_meets_no_expired_key),
         TEST(test_a_read_fails_if_its_expired_key_cannot_be_ended),
     };

@@ -72,9 +72,15 @@ static void release(struct service_op *op)
     retire_if_over(rpc);
 }
 
+/* A read that waits for the deletes of expired keys ends by itself, so it stays in flight. */
 static bool park(struct service_op *op)
 {
-    return rpc_park(rpc_of(op));
+    struct rpc *rpc = rpc_of(op);
+
+    if (rpc->method->may_park || op->is_write)
+        return rpc_park(rpc);
+    rpc_note_progress(rpc);
+    return true;
 }
 
 static const struct service_front_end front_end = {.overwrites_candidates = true,
