@@ -51,6 +51,14 @@ static inline uint64_t kv_backup_ttl_time_ms(const struct kv_backup_info *info)
     return info->ttl_time_ms != 0 ? info->ttl_time_ms : (info->time_s + 1) * 1000;
 }
 
+/* The TTL clock at that time since 1970.  The age of the backup counts, as it does after a restore. */
+static inline uint64_t kv_backup_ttl_clock_ms(const struct kv_backup_info *info, uint64_t now_ms)
+{
+    uint64_t then_ms = kv_backup_ttl_time_ms(info);
+
+    return info->clock_ms + info->downtime_ms + (now_ms > then_ms ? now_ms - then_ms : 0);
+}
+
 /* --- writing --- */
 
 struct kv_backup_writer {

@@ -21,7 +21,10 @@ wait_for 60 all_ready || give_up "the node is ready"
 cd "$work" || exit 1
 export DKVCTL_ENDPOINTS=${http[1]}
 expect 0 '' put --ttl 1h own-ttl x
+expect 0 '' put --ttl 2s ended x
 expect 0 'Saved' snapshot save small
+has_ended() { ! "$DKVCTL" get ended >/dev/null 2>&1; }
+wait_for 60 has_ended || give_up "a key of the backup expires"
 helper fill "${etcd[1]}" || give_up "dkv is filled"
 expect 0 'Saved' snapshot save b
 
