@@ -74,7 +74,8 @@ static bool propose_conversion(struct replica *r, struct conversion *c)
     return index != 0;
 }
 
-/* It goes through the table from its end, and begins again while the machine has skipped any. */
+/* It goes through the table from its end, and begins again while the machine has skipped any.
+ * A conversion takes space, and must not use up what a full storage keeps for deletes. */
 void lease__convert_undecided(struct replica *r)
 {
     const struct timers *timers = &r->lease->timers;
@@ -82,7 +83,8 @@ void lease__convert_undecided(struct replica *r)
     struct conversion c;
 
     if (r->state.undecided_leases == 0 || t->convert_index > r->state.index ||
-        replica_common_version(r) < KV_SINCE_INLINE_LEASES || replica__lacks_space(r))
+        replica_common_version(r) < KV_SINCE_INLINE_LEASES || replica__lacks_space(r) ||
+        r->refuses_values != NULL)
         return;
     if (t->position == 0 || t->position > timers->count)
         t->position = timers->count;

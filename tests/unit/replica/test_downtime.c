@@ -151,6 +151,20 @@ static void test_the_stop_of_an_upgrade_counts_if_a_member_starts_after_the_elec
     assert_ends(all, leader, OF_KEY, end_us, EXACT_MS);
 }
 
+static void test_a_full_storage_is_not_converted_but_its_keys_end(void **state)
+{
+    uint64_t end_us;
+
+    ((struct replicas *)*state)->nodes[0].entry_version = KV_READ_BY_ALL;
+    end_us = put_key(begin(state));
+    stop_for(0);
+    all->nodes[0].entry_version = KV_COMMAND_VERSION;
+    all->nodes[0].refuses_values = true;
+    (void)start(1);
+    assert_int_equal(all->nodes[0].replica->state.undecided_leases, 1);
+    assert_ends(all, 0, OF_KEY, end_us, SLACK_MS);
+}
+
 /* --- wrong clocks --- */
 
 static void test_one_wrong_clock_ends_no_key(void **state)
@@ -325,6 +339,7 @@ int main(void)
         DURABLE(test_no_downtime_counts_beside_a_member_of_the_last_release),
         DURABLE(test_the_stop_of_an_upgrade_counts_by_the_time_in_the_log),
         DURABLE(test_the_stop_of_an_upgrade_counts_if_a_member_starts_after_the_election),
+        ONE_DURABLE(test_a_full_storage_is_not_converted_but_its_keys_end),
         DURABLE(test_one_wrong_clock_ends_no_key),
         DURABLE(test_a_corrected_clock_does_not_agree_with_a_wrong_one),
         DURABLE(test_clocks_that_are_always_wrong_cancel_out),
