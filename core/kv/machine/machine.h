@@ -95,6 +95,11 @@ int kv_machine_apply(struct kv_machine *machine, struct kv_batch *batch);
 /* Once after each yield(), unless the machine was sealed meanwhile. */
 void kv_machine_resume(struct kv_machine *machine);
 
+/* A storage may build an index at its first scan, and all entries would wait for that behind the
+ * first SWEEP.  So this begins a scan as soon as a key has a TTL, once for each content.  Call it
+ * after each load and batch; nothing waits for the answer. */
+void kv_machine_prepare_sweeps(struct kv_machine *machine);
+
 const struct kv_state *kv_machine_state(const struct kv_machine *machine);
 
 /* Moves into *deadlines_out, which must be empty, what loads and successful batches have reported

@@ -267,3 +267,37 @@ int machine__sweep(struct kv_machine *m, const struct kv_command *command, uint3
             ended < sweep->head.count ? sweep->head.at[ended].deadline_ms : 0;
     return status;
 }
+
+/* --- before the first SWEEP --- */
+
+static int stop_scan(struct dkv_read *read, struct dkv_slice key, struct dkv_slice stored)
+{
+    (void)read;
+    (void)key;
+    (void)stored;
+    return 1;
+}
+
+/* An error that lasts is found again by the first SWEEP. */
+static void first_scan_done(struct dkv_op *op, int status)
+{
+    (void)status;
+    container_of(op, struct machine_sweep, first_scan.read.op)->is_preparing = false;
+}
+
+void kv_machine_prepare_sweeps(struct kv_machine *machine)
+{
+    static const uint8_t prefix[] = {KV_SPACE_OWN, 0, 't'};
+    struct machine_sweep *sweep = &machine->sweep;
+
+    if (machine->state.first_deadline_ms == 0 || sweep->is_prepared || sweep->is_preparing ||
+        machine->reader == NULL)
+        return;
+    sweep->first_scan =
+        (struct dkv_scan){.read = {.op = {.done = first_scan_done}, .emit = stop_scan},
+                          .prefix = {prefix, sizeof(prefix)},
+                          .limit = 1};
+    sweep->is_prepared = true;
+    sweep->is_preparing =
+        machine->store->ops->scan(machine->reader, &sweep->first_scan) == DKV_PENDING;
+}

@@ -276,7 +276,7 @@ int kv_machine_load(struct kv_machine *machine, struct kv_load *load)
     if (status != DKV_OK)
         return dkv_error_set(&load->err, status < 0 ? status : DKV_EINVAL,
                              "ask storage for its index: %s", status_text(status));
-    m->is_begun = false;
+    m->is_begun = m->sweep.is_prepared = false;
     machine__forget_gap(m);
     machine__forget_appends(m);
     overlay_reset(&m->overlay);

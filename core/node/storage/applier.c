@@ -62,6 +62,7 @@ static void finish(struct applier *a, int status)
     struct apply_job *job = a->job;
 
     a->job = NULL;
+    kv_machine_prepare_sweeps(a->machine);
     hand_back(a, job, status);
 }
 

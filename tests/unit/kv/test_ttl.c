@@ -238,6 +238,22 @@ static void sweep_in_order(struct rig *rig)
     rig_check(rig);
 }
 
+static void test_the_first_ttl_begins_one_scan(void **state)
+{
+    struct rig *rig = *state;
+
+    rig->store->late_scans = true;
+    (void)rig_run(rig, downtime(1));
+    kv_machine_prepare_sweeps(rig->machine);
+    assert_int_equal(rig->store->waiting_count, 0);
+    (void)rig_run(rig, put_with_ttl("a", 1, TTL_MS));
+    kv_machine_prepare_sweeps(rig->machine);
+    kv_machine_prepare_sweeps(rig->machine);
+    assert_int_equal(fake_store_run(rig->store), 1);
+    kv_machine_prepare_sweeps(rig->machine);
+    assert_int_equal(rig->store->waiting_count, 0);
+}
+
 static void test_a_sweep_goes_by_deadlines_on_a_slow_storage(void **state)
 {
     ((struct rig *)*state)->store->late = true;
@@ -320,6 +336,28 @@ static void test_a_conversion_keeps_the_deadlines(void **state)
     assert_int_equal(count_loaded_deadlines(rig), 1);
 }
 
+static void test_an_unfinished_shortening_keeps_its_deadlines(void **state)
+{
+    /* Release 0.11 has taken a downtime after revision 3 from the leases 1 and 2. */
+    static const uint8_t shorten[50] = {
+        2 * TTL_MS, [8] = 3, [16] = KV_TIMER_LEASE, 1, [33] = KV_TIMER_LEASE, 2};
+    const struct kv_timer timers[] = {kv_timer_of_lease(1), kv_timer_of_lease(2),
+                                      kv_timer_of_lease(3)};
+    struct rig *rig = *state;
+
+    rig_add(rig, put_with_ttl("ended", 1, TTL_MS));
+    rig_add(rig, put_with_ttl("shortened", 2, 10 * TTL_MS));
+    rig_add(rig, put_with_ttl("left", 3, 10 * TTL_MS));
+    (void)rig_run(rig, kv_command_encode_payload(KV_OP_SHORTEN,
+                                                 (struct dkv_slice){shorten, sizeof(shorten)}));
+    assert_int_equal(count_loaded_deadlines(rig), 2);
+    (void)rig_run(rig, kv_convert_encode(timers, COUNT_OF(timers)));
+    assert_false(is_stored(rig, "ended"));
+    assert_true(is_queued(rig, 8 * TTL_MS, 2) && is_queued(rig, 10 * TTL_MS, 3));
+    assert_int_equal(state_of(rig)->first_deadline_ms, 8 * TTL_MS);
+    rig_check(rig);
+}
+
 static int check_for_restore(const struct kv_lease *lease, uint64_t queued_ms, bool is_attached)
 {
     uint8_t name[1 + KV_ATTACHMENT_KEY_BYTES_MAX] = {KV_SPACE_OWN}, value[KV_LEASE_VALUE_BYTES_MAX];
@@ -362,11 +400,13 @@ int main(void)
         WITH(test_an_expired_key_is_absent_for_plain_writes),
         WITH(test_an_expired_key_is_absent_for_transactions),
         WITH(test_only_a_living_lease_is_renewed),
+        WITH(test_the_first_ttl_begins_one_scan),
         WITH(test_a_sweep_goes_by_deadlines_on_a_slow_storage),
         WITH(test_a_sweep_goes_by_deadlines_on_an_unordered_storage),
         WITH(test_a_sweep_stops_at_the_limits_of_an_entry),
         WITH(test_old_keys_count_downtime_before_their_conversion),
         WITH(test_a_conversion_keeps_the_deadlines),
+        WITH(test_an_unfinished_shortening_keeps_its_deadlines),
         cmocka_unit_test(test_a_restore_refuses_a_queue_that_does_not_match),
     };
 
