@@ -69,21 +69,6 @@ struct blob *kv_expire_encode(const struct kv_timer *timers, size_t count)
     return kv_command_encode_payload(KV_OP_EXPIRE, (struct dkv_slice){timers, count * TIMER_BYTES});
 }
 
-struct blob *kv_shorten_encode(struct kv_downtime downtime, const struct kv_timer *leases,
-                               size_t count)
-{
-    struct blob *blob;
-
-    dkv_assert(count > 0 && count <= KV_EXPIRE_MAX);
-    blob = kv_command_allocate(KV_OP_SHORTEN, DOWNTIME_BYTES + count * TIMER_BYTES);
-    if (blob == NULL)
-        return NULL;
-    put_u64(blob->bytes + KV_PAYLOAD_OFFSET, downtime.ms);
-    put_u64(blob->bytes + KV_PAYLOAD_OFFSET + 8, downtime.revision);
-    memcpy(blob->bytes + KV_PAYLOAD_OFFSET + DOWNTIME_BYTES, leases, count * TIMER_BYTES);
-    return blob;
-}
-
 struct blob *kv_convert_encode(const struct kv_timer *leases, size_t count)
 {
     dkv_assert(count > 0 && count <= KV_EXPIRE_MAX);

@@ -62,8 +62,6 @@ static inline bool kv_op_lists_timers(unsigned op)
 struct blob *kv_tick_encode(uint64_t elapsed_ms);
 struct blob *kv_renew_encode(const struct kv_renewal *renewals, size_t count);
 struct blob *kv_expire_encode(const struct kv_timer *timers, size_t count);
-struct blob *kv_shorten_encode(struct kv_downtime downtime, const struct kv_timer *leases,
-                               size_t count);
 /* CONVERT puts undecided leases on their clocks, and skips those beyond the limits of an entry. */
 struct blob *kv_convert_encode(const struct kv_timer *leases, size_t count);
 /* SWEEP is an EXPIRE of the first leases in the queue of the TTL clock, KV_EXPIRE_MAX at most. */

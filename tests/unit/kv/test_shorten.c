@@ -9,6 +9,21 @@ static struct kv_txn_op grant_for_key(uint64_t lease)
         .kind = KV_TXN_GRANT, .flags = KV_GRANT_UNTIL_EMPTY, .lease = lease, .ttl_ms = TTL_MS};
 }
 
+/* Only release 0.11 proposes this command. */
+static struct blob *encode_shorten(struct kv_downtime downtime, const struct kv_timer *leases,
+                                   size_t count)
+{
+    struct buf payload = {0};
+    struct blob *blob;
+
+    buf_add_u64(&payload, downtime.ms);
+    buf_add_u64(&payload, downtime.revision);
+    buf_add(&payload, leases, count * sizeof(*leases));
+    blob = kv_command_encode_payload(KV_OP_SHORTEN, (struct dkv_slice){payload.data, payload.len});
+    buf_fini(&payload);
+    return blob;
+}
+
 /* It names the leases 1 to 5, and one of them twice. */
 static struct blob *shorten(uint64_t downtime_ms, uint64_t revision)
 {
@@ -16,7 +31,7 @@ static struct blob *shorten(uint64_t downtime_ms, uint64_t revision)
                                       kv_timer_of_lease(3), kv_timer_of_lease(4),
                                       kv_timer_of_lease(5), kv_timer_of_lease(1)};
 
-    return kv_shorten_encode((struct kv_downtime){downtime_ms, revision}, leases, COUNT_OF(leases));
+    return encode_shorten((struct kv_downtime){downtime_ms, revision}, leases, COUNT_OF(leases));
 }
 
 /* 0: the lease does not exist. */
@@ -37,7 +52,7 @@ static void test_only_whole_commands_of_version_8_are_read(void **state)
 {
     static const uint8_t bytes[35] = {8, 14, 7, [10] = 9, [18] = KV_TIMER_LEASE, 5};
     const struct kv_timer lease = kv_timer_of_lease(5);
-    struct blob *blob = kv_shorten_encode((struct kv_downtime){7, 9}, &lease, 1);
+    struct blob *blob = encode_shorten((struct kv_downtime){7, 9}, &lease, 1);
     struct kv_command_traits traits;
 
     (void)state;
