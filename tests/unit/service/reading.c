@@ -1,6 +1,7 @@
 #include "reading.h"
 
 #include "kv/txn.h"
+#include "replica/internal.h"
 
 struct client client;
 uint64_t last_revision;
@@ -10,6 +11,8 @@ int setup_reading(void **state)
     (void)setup(state);
     history_set_max_bytes(world.backend->history, 64 << 10);
     last_revision = SOLO_BASE_REVISION;
+    /* The tests count the entries, and in the newest version a TICK precedes the first grant. */
+    world.solo.host.replica->config.entry_version = KV_COMMAND_VERSION_8;
     return 0;
 }
 
