@@ -140,10 +140,13 @@ write_version_8 old
 write_version_9 old
 restore
 fill_log
-# The entry of this restore stays in the log of n3, which takes no later snapshot.
-node_stop 3
-DKV_SNAPSHOT_LOG_SIZE=8MiB node_start 3
-wait_for 60 all_ready || give_up "n3 is ready again"
+# These voters take no snapshot after that of the next restore. So its entry stays in the log of n3,
+# and n1 can catch up from the log of any leader.
+for i in 2 3 4; do
+    node_stop "$i"
+    DKV_SNAPSHOT_LOG_SIZE=8MiB node_start "$i"
+    wait_for 60 all_ready || give_up "n$i is ready again"
+done
 restore
 
 # What follows is in the logs only, and n1 has none of it.

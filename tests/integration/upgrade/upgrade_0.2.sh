@@ -120,7 +120,9 @@ is "writes go on" x "$(cat "$work/body")"
 check "with higher revisions" [ "$(header etag | tr -d '"')" -gt "$(jq -s 'map(.revision) | max' "$work/content")" ]
 if [ -e "$work/leases" ]; then
     for id in $(jq -r .id "$work/leases"); do as first 3 DELETE "/leases/$id"; done
-    is "revoked leases take their keys along" "$(($(wc -l <"$work/content") + 1 - 6))" "$(show 5 '/kv/?count=1' .count)"
+    leased=$(jq -s 'map(.keys | length) | add' "$work/leases")
+    is "revoked leases take their $leased keys along" "$(($(wc -l <"$work/content") + 1 - leased))" \
+        "$(show 5 '/kv/?count=1' .count)"
 fi
 check "and reach every node" wait_for 60 nodes_agree 1 2 3 4 5
 finish
