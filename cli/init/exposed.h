@@ -14,7 +14,7 @@ bool exposed_has(const struct directory *d, const struct bundle *secrets, enum l
 int exposed_check(struct directory *d, const char *name);
 /* Follows that check, and asks the cluster through ctl->client.  CTL_CONDITION, with the steps to
  * take, while a token or user may come from the machine's root token, or from a client that was
- * an admin, and --keep does not name it.  Once a node has passed, it does so for good. */
+ * an admin, and --keep does not name it.  A secret that has passed is not reviewed again. */
 int exposed_check_tokens(struct ctl *ctl, struct directory *d, const char *name);
 
 #endif

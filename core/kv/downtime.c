@@ -12,7 +12,7 @@ const struct kv_reading *kv_readings_find(const struct kv_readings *readings, ui
     return NULL;
 }
 
-/* Of two readings in the middle, the later one gives the shorter downtime. */
+/* Of two median readings, the later one gives the shorter downtime. */
 static uint64_t median_ms(const struct kv_readings *readings)
 {
     uint64_t median = 0;

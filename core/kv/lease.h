@@ -36,7 +36,7 @@ enum kv_lease_clock {
     /* The lease is older than version 9 and ends with its last key, so only its keys tell whether it
      * is that of a lock.  KV_OP_CONVERT decides. */
     KV_CLOCK_UNDECIDED,
-    KV_CLOCK_LEASE, /* kv_state.clock_ms, which stands still during downtime */
+    KV_CLOCK_LEASE, /* kv_state.clock_ms, which counts no downtime */
     KV_CLOCK_TTL    /* kv_state_ttl_clock_ms() */
 };
 

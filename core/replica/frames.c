@@ -142,7 +142,7 @@ void replica__dispatch(struct replica *r, raft_id from, uint8_t type, struct blo
     struct replica_peer *sender = from != r->config.self ? replica__peer(r, from) : NULL;
     const struct frame_kind *kind = has_row(type) ? &r->frames.kinds[type] : NULL;
 
-    /* A stranger's frame is no fault, because this node may lack the entry that adds the sender. */
+    /* An unknown sender is no fault, because this node may lack the entry that adds it. */
     if (kind != NULL && kind->needs_member && sender == NULL)
         return;
     if (kind == NULL || kind->handle == NULL ||

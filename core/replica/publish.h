@@ -6,7 +6,7 @@
 
 #include "replica/internal.h"
 
-/* The last two audiences also get the fact anew in each term. */
+/* The last two audiences also get the fact again in each term. */
 enum audience { TO_MEMBERS, TO_LEADER, TO_FOLLOWERS };
 
 struct fact {
