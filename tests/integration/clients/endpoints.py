@@ -287,7 +287,7 @@ def test_put_refuses_an_empty_input():
 
 
 def test_a_lock_that_is_lost_between_renewals_fails():
-    for theft in "del stolen", "put stolen mine", "lease revoke $DKVCTL_LEASE":
+    for theft in "del stolen", "del --prefix --end-locks stol", "lease revoke $DKVCTL_LEASE":
         run("lock", "--ttl", "1h", "stolen", "--", "sh", "-c", f"$TEST_DKVCTL --yes {theft}", code=1,
             says="ended with exit code 0", DKVCTL_ENDPOINTS=other.url)
         other.ask_settled("DELETE", "/kv/stolen")

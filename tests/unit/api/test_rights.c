@@ -358,7 +358,7 @@ static void test_a_write_goes_on_under_new_tokens_that_allow_it(void **state)
         {"PUT /kv/a", "v"},
         {"PUT /kv/a?ttl=1h", "v"},
         {"POST /txn", "{\"then\":[{\"delete\":{\"key\":\"a\"}}]}"},
-        {"POST /lock/a?ttl=1h", NULL},
+        {"POST /lock/job?ttl=1h", NULL},
         {"POST /leases", "{\"ttl\":\"1h\"}"},
         {"POST /key", "{\"a\":\"1\",\"b\":\"2\"}"},
         {"DELETE /key/b", NULL}};
