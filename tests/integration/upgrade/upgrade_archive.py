@@ -12,9 +12,13 @@ import shutil
 import subprocess
 import sys
 import tarfile
+import time
+from datetime import datetime
 from pathlib import Path
+from unittest import mock
 
 from buckets import Archive, dkvctl, expect, flush, new_directory, run
+from clocks import HOUR_S, shifted_clock
 from nodes import SRCDIR, Cluster, Tap, equal, tests_of, wait_for
 
 ONCE = {"Idempotency-Key": "once"}
@@ -92,12 +96,23 @@ def test_an_earlier_state_replaces_only_an_extraction_of_the_same_cluster(sample
     equal(file.with_name("backup.kept-1").read_bytes(), replaced)
 
 
+def test_a_key_has_the_rest_of_its_ttl_soon_after_the_sample_was_made(sample):
+    archive = unpack(sample)
+    last = re.findall(r"revisions \d+ to \d+, \S+ to (\S+)", expect(archive.dkvd("--archive-list"), 0))[-1]
+    shift_s = int(datetime.fromisoformat(last).timestamp() + 4 * HOUR_S - time.time())
+    with mock.patch.dict(os.environ, shifted_clock(shift_s)), found(archive, "required") as cluster:
+        answer = cluster.nodes[0].ask_settled("GET", "/kv/leased")
+        equal((answer.body, round(int(answer.headers["Dkv-Expires-In"]) / 1000 / HOUR_S)), (b"held", 20))
+
+
 def test_clusters_continue_it_also_after_recover_alone(sample):
     archive = unpack(sample)
     with found(archive, "required", 2) as cluster:
         node = cluster.nodes[0]
-        equal([node.get(key) for key in ("deleted", "leased", "plain")], [None, b"held", b"new"])
+        # Each sample is older than the TTL of its key.
+        equal([node.get(key) for key in ("deleted", "leased", "plain")], [None, None, b"new"])
         equal(node.ask_settled("PUT", "/kv/plain", "new", ONCE).headers["dkv-replayed"], "true")
+        flush(cluster.leader())
         for member in cluster.nodes:
             member.stop()
         subprocess.run([os.environ["TEST_DKVD"], "--recover-alone", node.path], input=b"yes\n", check=True,
@@ -106,7 +121,7 @@ def test_clusters_continue_it_also_after_recover_alone(sample):
         cluster.start()
         node.put("alone", "yes")
         wait_for(lambda: "dkvctl archive takeover" in dkvctl(node, "status")[1], "the advice")
-        expect(archive.dkvd("--archive-extract", new_directory() / "backup"), 0, ", 2 keys")
+        expect(archive.dkvd("--archive-extract", new_directory() / "backup"), 0, ", 1 keys")
         expect(dkvctl(node, "archive", "takeover", "--yes"), 0)
     with found(archive, "required") as cluster:
         joiner = cluster.start_joining()
