@@ -121,7 +121,10 @@ export async function keysBelow(prefix) {
   return keys;
 }
 
-/** A range of one key, whose delete leaves a held lock. @param {Key} key */
+/**
+ * Gives a range of one key, whose delete leaves a held lock.
+ * @param {Key} key
+ */
 const rangeOf = key => key.length < KEY_BYTES_MAX ?
   { from_b64: btoa(key), to_b64: btoa(`${key}\0`) } : { prefix_b64: btoa(key) };
 

@@ -67,7 +67,8 @@ static void test_no_change_of_leader_loses_or_repeats_a_stop(void **state)
         stop_for(DOWN_MS / 8);
         for (uint32_t n = 0; n < all->count; n++)
             replicas_start(all, n);
-        while (all->nodes[leader = (leader + 1) % all->count].replica->role != RAFT_LEADER) {
+        while (all->nodes[leader].replica->role != RAFT_LEADER) {
+            leader = leader + 1 < all->count ? leader + 1 : 0;
             if (!replicas_step(all))
                 replicas_set_clock(all, all->now_us + MS(5));
         }
