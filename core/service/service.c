@@ -59,6 +59,9 @@ void service_op_init(struct service_op *op, struct service *service,
     op->barrier = (struct request_barrier){0};
     op->is_stale = false;
     op->stale_index = 0;
+    op->query = NULL;
+    op->key = (struct dkv_slice){0};
+    op->is_list = false;
     op->is_held = false;
     op->is_closed = false;
     op->is_free = false;
