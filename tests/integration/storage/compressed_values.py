@@ -178,7 +178,9 @@ def test_cluster_limits_count_plain_bytes(node, grpc):
         assert 2 * MIB < size < 7 * MIB, (query, size)
 
 
-def test_cluster_hashkv_covers_plain_values(_, grpc):
+def test_cluster_hashkv_covers_plain_values(node, grpc):
+    # The delete of a range would leave the lock of an earlier test.
+    node.ask_settled("DELETE", "/kv/job")
     grpc.call("DeleteRange", key=b"\0", range_end=b"\0")
     value = OLD["v2"].encode()
     revision = grpc.call("Put", key=b"h", value=value).header.revision

@@ -4,7 +4,7 @@
 set -u
 # shellcheck source=tests/integration/harness/lib.sh
 . "$(dirname "$0")/../harness/lib.sh"
-need_tool curl jq
+need_tool curl jq cc
 
 make_work
 "$DKVD" --make-token "$work/admin.token" >/dev/null 2>&1 || give_up "a token is made"
@@ -25,8 +25,20 @@ if [ "${1:-}" = make ]; then
     exit
 fi
 
+# The age of a backup counts against its TTLs, so the node gets the clock of that backup's day.
+restart_soon_after() {
+    local saved
+    saved=$("$DKVCTL" snapshot verify -o json "$1" | jq '.time | fromdate') && node_stop 1 || return 1
+    LD_PRELOAD=$work/wrong_clock.so WRONG_CLOCK_S=$((saved + 60 - EPOCHSECONDS)) \
+        ASAN_OPTIONS=${ASAN_OPTIONS:-}:verify_asan_link_order=0 node_start 1
+    wait_for 60 is_ready 1
+}
+
+cc -shared -fPIC -o "$work/wrong_clock.so" "$lib_srcdir/tests/integration/harness/wrong_clock.c" ||
+    give_up "a wrong clock is built"
 for sample in "$lib_srcdir"/tests/integration/samples/backup_*.backup; do
     name=${sample##*/}
+    restart_soon_after "$sample" || give_up "the node runs on the day of $name"
     call PUT '/snapshot?tokens=backup&locks=end' -T "$sample"
     is "$name is restored" "200 3" "$code $(jq .keys "$work/body")"
     call GET /kv/
