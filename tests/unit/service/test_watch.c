@@ -110,9 +110,10 @@ static void test_each_range_gets_its_part_of_a_revision(void **state)
     struct watcher *range = start(prepare(KV_RANGE_BETWEEN, "aa", "c"), FIRST);
     struct watcher *prefix = watch_prefix("a"), *all = watch_prefix(""),
                    *none = watch_prefix("abc");
-    struct watcher *future = start(prepare(KV_RANGE_PREFIX, "", ""), 12), *late;
+    struct watcher *future = start(prepare(KV_RANGE_PREFIX, "", ""), 13), *late;
 
     (void)state;
+    /* The TICK that begins the protection of locks precedes the first grant, as revision 12. */
     (void)apply_ops(ops, 4, "app");
     (void)apply_ops(&(struct kv_txn_op){KV_TXN_REVOKE, .lease = 7}, 1, "app");
     settle();
@@ -120,14 +121,14 @@ static void test_each_range_gets_its_part_of_a_revision(void **state)
     service_watch_cancel(&key->watch);
     (void)put("a", "4");
     settle();
-    assert_string_equal(key->seen, "12:a=1 13:a ");
-    assert_string_equal(range->seen, "12:ab=2,b=3 13:b ");
-    assert_string_equal(prefix->seen, "12:a=1,ab=2 13:a 14:a=4 ");
-    assert_string_equal(all->seen, "12:a=1,ab=2,b=3 13:a,b 14:a=4 ");
+    assert_string_equal(key->seen, "13:a=1 14:a ");
+    assert_string_equal(range->seen, "13:ab=2,b=3 14:b ");
+    assert_string_equal(prefix->seen, "13:a=1,ab=2 14:a 15:a=4 ");
+    assert_string_equal(all->seen, "13:a=1,ab=2,b=3 14:a,b 15:a=4 ");
     assert_string_equal(late->seen, all->seen);
-    assert_string_equal(future->seen, "13:a,b 14:a=4 ");
+    assert_string_equal(future->seen, "14:a,b 15:a=4 ");
     assert_string_equal(none->seen, "");
-    assert_int_equal(service_watch_position(&none->watch), 14);
+    assert_int_equal(service_watch_position(&none->watch), 15);
 }
 
 static void test_a_crowd_shares_one_encoding_over_several_turns(void **state)
