@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "http/http.h"
+#include "kv/append.h"
 #include "kv/lease.h"
 #include "kv/machine/machine.h"
 #include "kv/receipt.h"
@@ -69,21 +70,23 @@ static int ask_as_admin(struct api_world *w, const char *method, const char *pat
     return api_world_ask(w, method, slice_of(path), slice_of(API_WORLD_TOKEN), slice_of(body));
 }
 
-static bool is_timer(const struct fake_pair *p)
+static bool belongs_to_a_write(const struct fake_pair *p)
 {
     const struct dkv_slice key = {p->key + 1, p->key_len - 1};
 
     return kv_key_has_own_prefix(key, KV_LEASE_PREFIX) ||
            kv_key_has_own_prefix(key, KV_ATTACHMENT_PREFIX) ||
+           kv_key_has_own_prefix(key, KV_QUEUE_PREFIX) ||
+           kv_key_has_own_prefix(key, KV_MARK_PREFIX) ||
            kv_key_has_own_prefix(key, KV_RECEIPT_PREFIX);
 }
 
-/* All records, but not the state of the machine, the keys that begin with a, and the leases and
- * receipts that their writer may make. */
+/* All records, but not the state of the machine, the keys that begin with a, and the leases,
+ * receipts and marks of appends that their writer may make. */
 static void add_protected(struct buf *to, const struct fake_store *store)
 {
     for (const struct fake_pair *p = store->pairs; p < store->pairs + store->count; p++) {
-        if (kv_space_is_replicated(p->key[0]) && p->key[1] != 'a' && !is_timer(p)) {
+        if (kv_space_is_replicated(p->key[0]) && p->key[1] != 'a' && !belongs_to_a_write(p)) {
             buf_add(to, p->key, p->key_len);
             buf_add(to, p->value, p->value_len);
         }
