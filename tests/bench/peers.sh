@@ -151,7 +151,7 @@ build_dkv() {
 }
 
 [[ -x $DKVD && ($only == @(wide|values) || -x $LOAD) ]] || build_dkv
-[[ "${figures[*]} " =~ ^((redis|fdatasync|failover|appends|jobs)\ )*$ ]] || grpc_tools
+[[ "${figures[*]} " =~ ^((redis|fdatasync|failover|appends|jobs|touches)\ )*$ ]] || grpc_tools
 make_work
 run_rounds
 report
